@@ -30,7 +30,7 @@ var rules = []rule{
 		why:     "the core outlives transports",
 	},
 	{
-		in:      []string{"internal/mesh", "internal/translate", "internal/xds", "internal/feed", "internal/judge"},
+		in:      []string{"internal/mesh", "internal/translate", "internal/xds", "internal/feed", "internal/judge", "internal/stage"},
 		imports: []string{"math/rand", "net/http", "google.golang.org/grpc", "log/slog", "github.com/prometheus/", "os"},
 		why:     "pure: equal input gives equal output on every replica",
 	},

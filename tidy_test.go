@@ -20,7 +20,7 @@ type ban struct {
 }
 
 var bans = []ban{
-	{in: []string{"internal/mesh", "internal/translate", "internal/feed", "internal/xds", "internal/balance", "internal/judge"}, text: "time.Now(", instead: "take the time as an argument: the package is pure"},
+	{in: []string{"internal/mesh", "internal/translate", "internal/feed", "internal/xds", "internal/balance", "internal/judge", "global/journey", "global/forecast", "global/rollout"}, text: "time.Now(", instead: "take the time as an argument: the package is pure"},
 	{except: []string{"cmd", "integration"}, text: "context.Background()", instead: "take the context from the caller"},
 	{except: []string{"integration"}, text: "log.Fatal", instead: "return the error to main"},
 	{text: "reflect.DeepEqual", instead: "compare what matters, or digests"},

@@ -6,9 +6,13 @@ import (
 	"time"
 
 	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	"github.com/spiffe/go-spiffe/v2/spiffeid"
+	"google.golang.org/protobuf/proto"
 
 	pb "github.com/periplus-mesh/periplus/api/periplus/v1"
 	"github.com/periplus-mesh/periplus/internal/ads/adsserver"
+	"github.com/periplus-mesh/periplus/internal/mesh"
+	"github.com/periplus-mesh/periplus/internal/meshpb"
 	"github.com/periplus-mesh/periplus/internal/translate"
 	"github.com/periplus-mesh/periplus/internal/xds"
 )
@@ -23,16 +27,29 @@ type proxyNode struct {
 	service, zone, version string
 	role                   translate.Role
 	noted                  time.Time
+	address                string
+	kind                   proxyKind
 }
 
-func (p *proxies) note(node *corev3.Node, role translate.Role, now time.Time) {
+// proxyKind is what the replicas of a workload in one place have in common.
+type proxyKind struct {
+	identity, metadata string
+	network            mesh.Network
+	locality           mesh.Locality
+}
+
+func (p *proxies) note(node *corev3.Node, id spiffeid.ID, view translate.View, now time.Time) {
+	declared := view.Declared()
+	address := declared.Bind
+	declared.Bind = ""
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.nodes == nil {
 		p.nodes = map[string]proxyNode{}
 	}
 	p.nodes[node.GetId()] = proxyNode{
-		service: node.GetCluster(), zone: node.GetLocality().GetZone(), version: node.GetUserAgentVersion(), role: role, noted: now,
+		service: node.GetCluster(), zone: node.GetLocality().GetZone(), version: node.GetUserAgentVersion(), role: view.Role, noted: now,
+		address: address, kind: proxyKind{id.String(), declared.JSON(), view.Network, view.Locality},
 	}
 }
 
@@ -74,6 +91,26 @@ func (p *proxies) states(streams []adsserver.StreamStatus, now time.Time) []*pb.
 	return out
 }
 
+// maxKindBytes of a report say what the proxies are. Controllers guess the others from their endpoints.
+const maxKindBytes = 512 << 10
+
+// workloads are the kinds of the proxies, to which it makes their states point.
+func (p *proxies) workloads(states []*pb.ProxyState) (out []*pb.ProxyWorkload) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	places, size := map[proxyKind]uint32{}, 0
+	for _, state := range states {
+		node, noted := p.nodes[state.GetId()]
+		if kind := node.kind; noted && places[kind] == 0 && size < maxKindBytes {
+			w := &pb.ProxyWorkload{Identity: kind.identity, Network: string(kind.network), Locality: meshpb.EncodeLocality(kind.locality), Metadata: kind.metadata}
+			out, size = append(out, w), size+proto.Size(w)
+			places[kind] = uint32(len(out))
+		}
+		state.Workload, state.Address = places[node.kind], node.address
+	}
+	return out
+}
+
 // shortNames are those of proxy-status; data, never written. Virtual hosts are a part of the routes.
 var shortNames = map[xds.Type]string{
 	xds.Cluster: "CDS", xds.Endpoints: "EDS", xds.Listener: "LDS", xds.Route: "RDS", xds.VirtualHost: "RDS",
@@ -109,6 +146,7 @@ func (a *agent) loadReport(now time.Time) *pb.LoadReport {
 		Cluster: string(cluster.ID), Region: cluster.Region, WindowMs: uint32(window.Milliseconds()), Rows: rows,
 		Proxies: a.proxies.states(a.ads.Streams(), now), Federation: a.federationReport(now), Refusals: a.load.Refused(),
 	}
+	out.Workloads = a.proxies.workloads(out.Proxies)
 	if material, _ := a.credential.Get(); material != nil {
 		out.CredentialExpiresAtMs = material.Certificate.Leaf.NotAfter.UnixMilli()
 	}

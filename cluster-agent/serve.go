@@ -14,6 +14,7 @@ import (
 	"github.com/periplus-mesh/periplus/internal/ads"
 	"github.com/periplus-mesh/periplus/internal/ads/adsserver"
 	"github.com/periplus-mesh/periplus/internal/mesh"
+	"github.com/periplus-mesh/periplus/internal/stage"
 	"github.com/periplus-mesh/periplus/internal/translate"
 	envoycatalog "github.com/periplus-mesh/periplus/internal/translate/catalog"
 	"github.com/periplus-mesh/periplus/internal/xds"
@@ -22,7 +23,7 @@ import (
 
 // Keepalive towards proxies: a machine that vanished without a word is noticed after the sum of both.
 const (
-	keepaliveTime    = 5 * time.Second
+	keepaliveTime    = time.Second
 	keepaliveTimeout = 3 * time.Second
 	maxStreams       = 100 // of one proxy's connection; it needs three
 )
@@ -72,6 +73,6 @@ func (a *agent) authorize(_ context.Context, peer adsserver.Peer, node *corev3.N
 	if err != nil {
 		return nil, err
 	}
-	a.proxies.note(node, view.Role, time.Now())
-	return envoycatalog.Of(view), nil
+	a.proxies.note(node, peer.ID, view, time.Now())
+	return stage.ForProxy(envoycatalog.Of(view), cluster.ID, node.GetId()), nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/periplus-mesh/periplus/internal/ads/adsserver"
 	"github.com/periplus-mesh/periplus/internal/feed"
 	"github.com/periplus-mesh/periplus/internal/mesh"
+	"github.com/periplus-mesh/periplus/internal/stage"
 	"github.com/periplus-mesh/periplus/internal/translate"
 	"github.com/periplus-mesh/periplus/internal/translate/catalog"
 	"github.com/periplus-mesh/periplus/internal/watch"
@@ -73,7 +74,7 @@ func (p *parts) authorize(ctx context.Context, client adsserver.Peer, node *core
 		if err != nil {
 			return nil, err
 		}
-		return feed.Catalog(mesh.ClusterID(name)), nil
+		return stage.ForAgent(feed.Catalog(mesh.ClusterID(name)), mesh.ClusterID(name)), nil
 	}
 	cluster := owner(p.latest(), client.ID.TrustDomain())
 	if cluster == nil {
@@ -83,7 +84,7 @@ func (p *parts) authorize(ctx context.Context, client adsserver.Peer, node *core
 	if err != nil {
 		return nil, err
 	}
-	return catalog.Of(view), nil
+	return stage.ForProxy(catalog.Of(view), cluster.ID, node.GetId()), nil
 }
 
 // verifier is the trust.Source of the mesh listener: the replica's own SVID, and the bundles of the control plane

@@ -12,8 +12,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/periplus-mesh/periplus/global/admin"
 	"github.com/periplus-mesh/periplus/global/pki"
 	"github.com/periplus-mesh/periplus/global/replica"
+	"github.com/periplus-mesh/periplus/global/signin"
 	"github.com/periplus-mesh/periplus/internal/mesh"
 )
 
@@ -42,6 +44,10 @@ type Config struct {
 	Metrics *prometheus.Registry
 	// Dashboard serves static files; may be nil.
 	Dashboard http.Handler
+	// SignIn asks who reads the dashboard; zero lets everybody.
+	SignIn signin.Gate
+	// Links lead from a service's page to other tools; may be empty.
+	Links []admin.Link
 	// Timing of raft; zero is replica.LAN.
 	Timing replica.Timing
 	// Dial opens connections to other replicas; nil dials TCP.
@@ -87,7 +93,7 @@ func Run(ctx context.Context, c Config) error {
 	c.Log.Info("global controller starts", "id", c.ID, "mesh", c.MeshAdvertise, "raft", c.RaftAdvertise, "admin", c.AdminListener.Addr().String())
 	group, ctx := errgroup.WithContext(ctx)
 	for _, run := range []func(context.Context) error{
-		p.own.Run, p.verifier.Run, p.replica.Run, p.ingest.Run, p.sharer.Run, p.survey.Run, p.gate.Run, p.serveMesh, p.serveAdmin, p.serveDashboard,
+		p.own.Run, p.verifier.Run, p.replica.Run, p.ingest.Run, p.sharer.Run, p.survey.Run, p.policies.Run, p.gate.Run, p.serveMesh, p.serveAdmin, p.serveDashboard,
 	} {
 		group.Go(func() error { return run(ctx) })
 	}

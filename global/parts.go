@@ -1,6 +1,7 @@
 package global
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ type parts struct {
 	ingest   *ingest.Ingest
 	gate     *peer.Gate
 	ads      *adsserver.Server[*mesh.Snapshot]
+	policies *policies.Service
 	api      *admin.API
 }
 
@@ -79,18 +81,20 @@ func build(c *Config) (*parts, error) {
 	}
 	p.sharer = &observe.Sharer{
 		Board: p.board, Send: p.share, Replicas: p.members, Applied: p.replica.Applied, State: p.replica.StateSum,
-		PolicyKinds: policy.Kinds(),
+		PolicyKinds: append(policy.Kinds(), policies.Rollouts),
 		Registered:  func(id mesh.ClusterID) bool { return p.latest().Cluster(id) != nil },
 	}
 	p.gate = &peer.Gate{Admit: p.admit}
 	p.ads = adsserver.New(adsserver.Config[*mesh.Snapshot]{State: p.store, Authorize: p.authorize, Log: c.Log, Metrics: c.Metrics})
-	policyAPI := policies.New(policies.Config{
+	p.policies = policies.New(policies.Config{
 		State: p.store, Proposer: p.replica, Author: author, Log: c.Log,
 		Lacking: func(kind string) []string { return p.board.Lacking(kind, p.members()) },
+		Reports: p.survey.Reports, Leads: func() bool { return p.replica.Leader() == c.ID },
 	})
 	p.api, err = admin.New(admin.Config{
 		ID: c.ID, Domain: c.PKI.TrustDomain(), Store: p.store, Replicas: p.replica, Registry: p.registry, Board: p.board, Survey: p.survey,
-		Policies: policyAPI, Analysis: policyAPI, Static: c.Dashboard, Metrics: promhttp.HandlerFor(c.Metrics, promhttp.HandlerOpts{}), Log: c.Log,
+		Policies: p.policies, Analysis: p.policies, Rollouts: p.policies, Links: c.Links,
+		Static: c.Dashboard, Metrics: promhttp.HandlerFor(c.Metrics, promhttp.HandlerOpts{}), Log: c.Log,
 	})
 	return p, err
 }
@@ -99,7 +103,11 @@ func build(c *Config) (*parts, error) {
 func (c *Config) place() observe.Place {
 	place := observe.Place{Region: c.Region}
 	if c.DashboardListener != nil {
-		place.Dashboard = "http://" + c.DashboardListener.Addr().String() + "/"
+		scheme := "http://"
+		if c.SignIn.TLS != nil {
+			scheme = "https://"
+		}
+		place.Dashboard = cmp.Or(c.SignIn.URL, scheme+c.DashboardListener.Addr().String()+"/")
 	}
 	return place
 }

@@ -58,7 +58,16 @@ func (p *parts) serveDashboard(ctx context.Context) error {
 	if p.config.DashboardListener == nil {
 		return nil
 	}
-	return serveHTTP(ctx, p.httpServer(p.current(csrf.Loopback(p.api.Dashboard))), p.config.DashboardListener, "dashboard")
+	gate, listener, pages := p.config.SignIn, p.config.DashboardListener, p.current(p.api.Dashboard)
+	if at, ok := listener.Addr().(*net.TCPAddr); ok && !at.IP.IsLoopback() && !gate.Asks() {
+		p.config.Log.Warn("the dashboard has no sign-in, and whoever reaches it reads the whole mesh: set --dashboard-oidc-issuer or --dashboard-client-ca", "address", at.String())
+	}
+	server := p.httpServer(gate.Protect(pages, csrf.Loopback(pages)))
+	if gate.TLS != nil {
+		server.TLSConfig = gate.TLS.Clone()
+		listener = tls.NewListener(listener, server.TLSConfig)
+	}
+	return serveHTTP(ctx, server, listener, "dashboard")
 }
 
 // current keeps calls of the API waiting while this replica, frozen until now, catches up.

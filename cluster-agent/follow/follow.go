@@ -229,7 +229,7 @@ func (f *Follower) judge(snapshot *mesh.Snapshot, decoder *meshpb.Decoder, item 
 
 // kinds that an agent follows; data, never written.
 var kinds = []mesh.Kind{
-	mesh.KindCluster, mesh.KindService, mesh.KindEndpoints, mesh.KindSummary, mesh.KindGateway, mesh.KindPolicy, mesh.KindFederation,
+	mesh.KindCluster, mesh.KindService, mesh.KindEndpoints, mesh.KindSummary, mesh.KindGateway, mesh.KindPolicy, mesh.KindFederation, mesh.KindStage,
 }
 
 // federation holds every bundle against the last one that was accepted of its domain, even if that was removed in

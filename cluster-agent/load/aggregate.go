@@ -31,7 +31,7 @@ var reasons = []string{"no_endpoint", "full", "unreachable", "timeout", "answere
 // row is what is counted apart.
 type row struct {
 	caller                      string
-	service                     mesh.ServiceName
+	to                          target
 	sourceRegion, sourceZone    string
 	destinationRegion, destZone string
 }
@@ -68,7 +68,7 @@ func (a *Aggregator) Add(source *corev3.Node, stats *endpointv3.ClusterStats) {
 		a.refuse(stats)
 		return
 	}
-	service, ok := serviceOf(stats.GetClusterName())
+	asked, ok := targetOf(stats.GetClusterName())
 	if !ok {
 		return // not the mesh's: the proxy's own inbound or static clusters
 	}
@@ -77,7 +77,7 @@ func (a *Aggregator) Add(source *corev3.Node, stats *endpointv3.ClusterStats) {
 	for _, l := range stats.GetUpstreamLocalityStats() {
 		to := l.GetLocality()
 		from := source.GetLocality()
-		r := row{source.GetCluster(), service, from.GetRegion(), from.GetZone(), to.GetRegion(), to.GetZone()}
+		r := row{source.GetCluster(), asked, from.GetRegion(), from.GetZone(), to.GetRegion(), to.GetZone()}
 		if into := a.row(r); into != nil {
 			into.add(l)
 		} else {
@@ -132,7 +132,8 @@ func (a *Aggregator) Take(now time.Time) (rows []*pb.LoadRow, window time.Durati
 	a.mu.Unlock()
 	for r, c := range taken {
 		rows = append(rows, &pb.LoadRow{
-			Service: meshpb.EncodeServiceName(r.service), SourceRegion: r.sourceRegion, SourceZone: r.sourceZone,
+			Service: meshpb.EncodeServiceName(r.to.service), Port: uint32(r.to.port), Subset: r.to.subset,
+			SourceRegion: r.sourceRegion, SourceZone: r.sourceZone,
 			DestinationRegion: r.destinationRegion, DestinationZone: r.destZone,
 			Requests: c.requests, Errors: c.errors, LatencyCounts: c.latency, Reasons: c.reasons, Caller: r.caller,
 		})
@@ -147,16 +148,24 @@ func compare(a, b *pb.LoadRow) int {
 		cmp.Compare(a.GetService().GetName(), b.GetService().GetName()),
 		cmp.Compare(a.GetSourceRegion(), b.GetSourceRegion()), cmp.Compare(a.GetSourceZone(), b.GetSourceZone()),
 		cmp.Compare(a.GetDestinationRegion(), b.GetDestinationRegion()), cmp.Compare(a.GetDestinationZone(), b.GetDestinationZone()),
-		cmp.Compare(a.GetCaller(), b.GetCaller()),
+		cmp.Compare(a.GetCaller(), b.GetCaller()), cmp.Compare(a.GetPort(), b.GetPort()), cmp.Compare(a.GetSubset(), b.GetSubset()),
 	)
 }
 
-// serviceOf reads "outbound|port|subset|name.namespace.svc.cluster.local".
-func serviceOf(cluster string) (mesh.ServiceName, bool) {
+// target is where a route led.
+type target struct {
+	service mesh.ServiceName
+	port    uint16
+	subset  string
+}
+
+// targetOf reads "outbound|port|subset|name.namespace.svc.cluster.local".
+func targetOf(cluster string) (target, bool) {
 	parts := strings.Split(cluster, "|")
 	if len(parts) != 4 || parts[0] != "outbound" || len(cluster) > 4*maxNameBytes {
-		return mesh.ServiceName{}, false
+		return target{}, false
 	}
+	port, _ := strconv.ParseUint(parts[1], 10, 16) // 0: not told
 	service, err := mesh.ParseServiceName(parts[3])
-	return service, err == nil
+	return target{service, uint16(port), parts[2]}, err == nil
 }

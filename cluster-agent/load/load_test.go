@@ -62,7 +62,7 @@ func FuzzServiceOf(f *testing.F) {
 	f.Add("outbound|80|v1|catalog.shop.svc.cluster.local")
 	f.Add("outbound|||")
 	f.Fuzz(func(t *testing.T, cluster string) {
-		if service, ok := serviceOf(cluster); ok && service.IsZero() {
+		if to, ok := targetOf(cluster); ok && to.service.IsZero() {
 			t.Errorf("%q is no service", cluster)
 		}
 	})

@@ -50,6 +50,10 @@ type Config struct {
 	Policies periplusv1connect.PolicyServiceHandler
 	// Analysis serves the analysis of policies; nil: unimplemented.
 	Analysis periplusv1connect.AnalysisServiceHandler
+	// Rollouts serves policies in waves; nil: unimplemented.
+	Rollouts periplusv1connect.RolloutServiceHandler
+	// Links lead from a service's page to other tools; may be empty.
+	Links []Link
 	// Static serves the dashboard's files; nil: none.
 	Static http.Handler
 	// Metrics serves /metrics; nil: none.
@@ -66,7 +70,7 @@ type API struct {
 }
 
 // server implements ClusterService, JoinTokenService, MeshService, StatusService,
-// HistoryService and TrafficService.
+// HistoryService, TrafficService and ForecastService.
 type server struct {
 	Config
 }
@@ -81,6 +85,9 @@ func New(c Config) (*API, error) {
 	}
 	if c.Analysis == nil {
 		c.Analysis = periplusv1connect.UnimplementedAnalysisServiceHandler{}
+	}
+	if c.Rollouts == nil {
+		c.Rollouts = periplusv1connect.UnimplementedRolloutServiceHandler{}
 	}
 	s := &server{c}
 	services := s.services()
@@ -102,6 +109,8 @@ func (s *server) services() http.Handler {
 	mux.Handle(periplusv1connect.NewTrafficServiceHandler(s, options))
 	mux.Handle(periplusv1connect.NewPolicyServiceHandler(s.Policies, options))
 	mux.Handle(periplusv1connect.NewAnalysisServiceHandler(s.Analysis, options))
+	mux.Handle(periplusv1connect.NewRolloutServiceHandler(s.Rollouts, options))
+	mux.Handle(periplusv1connect.NewForecastServiceHandler(s, options))
 	return mux
 }
 

@@ -25,6 +25,7 @@ func TestStateThatIsNotCompleteIsNotShown(t *testing.T) {
 	s, r := newServer(true, west(mesh.ClusterActive))
 	s.ID = "a"
 	s.Policies = periplusv1connect.UnimplementedPolicyServiceHandler{}
+	s.Rollouts = periplusv1connect.UnimplementedRolloutServiceHandler{}
 	s.Analysis = periplusv1connect.UnimplementedAnalysisServiceHandler{}
 	web := httptest.NewServer(s.services())
 	defer web.Close()

@@ -16,13 +16,15 @@ const contentSecurityPolicy = "default-src 'self'; style-src 'self' 'unsafe-inli
 // readOnly are the procedures that the protos mark NO_SIDE_EFFECTS, by path.
 func readOnly() map[string]bool {
 	out := make(map[string]bool)
-	services := pb.File_periplus_v1_admin_proto.Services()
-	for i := range services.Len() {
-		methods := services.Get(i).Methods()
-		for j := range methods.Len() {
-			method := methods.Get(j)
-			if harmless(method) {
-				out["/"+string(services.Get(i).FullName())+"/"+string(method.Name())] = true
+	for _, file := range []protoreflect.FileDescriptor{pb.File_periplus_v1_admin_proto, pb.File_periplus_v1_forecast_proto, pb.File_periplus_v1_rollout_proto} {
+		services := file.Services()
+		for i := range services.Len() {
+			methods := services.Get(i).Methods()
+			for j := range methods.Len() {
+				method := methods.Get(j)
+				if harmless(method) {
+					out["/"+string(services.Get(i).FullName())+"/"+string(method.Name())] = true
+				}
 			}
 		}
 	}

@@ -114,6 +114,12 @@ func troublesOf(look *survey.Look) (key string) {
 
 func (s *server) status(look *survey.Look, service string) *pb.MeshStatus {
 	out := survey.Status(look, service)
+	if name, err := mesh.ParseServiceName(service); err == nil {
+		capacities := s.latest().Capacities(name)
+		for _, r := range out.Regions {
+			r.Capacity = capacities[r.Name]
+		}
+	}
 	out.Replica, out.StateAgeMs = s.ID, age(s.Replicas.LeaderHeard(), time.Now())
 	out.Passed = s.Survey.Journal.Passed(look.At.Add(-passedFor), look.At)
 	return out

@@ -21,6 +21,7 @@ func surveyed(t *testing.T) *httptest.Server {
 	s.ID = "a"
 	s.Board = observe.NewBoard("a", observe.Place{})
 	s.Policies = periplusv1connect.UnimplementedPolicyServiceHandler{}
+	s.Rollouts = periplusv1connect.UnimplementedRolloutServiceHandler{}
 	s.Analysis = periplusv1connect.UnimplementedAnalysisServiceHandler{}
 	s.Survey = survey.New(survey.Config{ID: "a", Store: s.Store, Board: s.Board, Replicas: r})
 	s.Store.MarkReady()

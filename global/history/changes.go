@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "github.com/periplus-mesh/periplus/api/periplus/v1"
+	"github.com/periplus-mesh/periplus/global/rollout"
 	"github.com/periplus-mesh/periplus/internal/mesh"
 )
 
@@ -37,6 +38,11 @@ func Changes(old, now *mesh.Snapshot, at time.Time) (out []*pb.Event) {
 		case *mesh.PolicyRevision:
 			if change.Old == nil {
 				add(policyEvent(old, now, o))
+				add(haltEvent(o))
+			}
+		case *mesh.Stage:
+			if change.New != nil {
+				add(waveEvent(o))
 			}
 		case *mesh.Gateway:
 			add(gatewayEvent(change, o))
@@ -95,6 +101,9 @@ func clusterEvent(change mesh.Change, c *mesh.Cluster) *pb.Event {
 
 func policyEvent(old, now *mesh.Snapshot, r *mesh.PolicyRevision) *pb.Event {
 	what := map[string]string{"apply": "applied", "delete": "deleted"}[r.Operation]
+	if what == "" {
+		return nil
+	}
 	e := &pb.Event{
 		By: people, Author: r.Author, Kind: "policy", Revision: r.Revision, Text: fmt.Sprintf("%s %s/%s %s", r.Kind, r.Namespace, r.Name, what), Cause: true,
 	}
@@ -105,6 +114,34 @@ func policyEvent(old, now *mesh.Snapshot, r *mesh.PolicyRevision) *pb.Event {
 	}
 	slices.Sort(e.Touches)
 	e.Touches = slices.Compact(e.Touches)
+	return e
+}
+
+func waveEvent(s *mesh.Stage) *pb.Event {
+	r := rollout.Unmarshal(s.Rollout)
+	if r == nil {
+		return nil
+	}
+	e := rolloutEvent(r, fmt.Sprintf("reached %s, wave %d of %d", rollout.Who(r.Waves[r.Wave]), r.Wave+1, len(r.Waves)))
+	e.By, e.Author, e.Cause = people, r.Author, true
+	return e
+}
+
+func haltEvent(last *mesh.PolicyRevision) *pb.Event {
+	if r := rollout.Unmarshal(last.Rollout); r != nil && r.State != rollout.Done {
+		return rolloutEvent(r, "taken back: "+r.Reason)
+	}
+	return nil
+}
+
+func rolloutEvent(r *pb.Rollout, what string) *pb.Event {
+	e := &pb.Event{By: itself, Kind: "policy", Revision: r.Revision, Text: fmt.Sprintf("%d policies %s", len(r.Policies), what), Touches: r.Services}
+	if len(r.Policies) == 1 {
+		e.Text = r.Policies[0] + " " + what
+	}
+	if len(e.Touches) == 0 {
+		e.Touches = []string{"."}
+	}
 	return e
 }
 

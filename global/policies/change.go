@@ -19,6 +19,7 @@ type change struct {
 
 	revisions []*mesh.PolicyRevision // that the change adds, oldest first
 	delta     mesh.Delta             // of the policies in force
+	rollout   []byte                 // that the next revision ends
 }
 
 func newChange(s *mesh.Snapshot, author string) *change {
@@ -44,7 +45,7 @@ func (c *change) guard(key mesh.Key) {
 func (c *change) revise(p *mesh.Policy, operation string) {
 	r := &mesh.PolicyRevision{
 		Revision: c.last.Revision + 1, Kind: p.Kind, Namespace: p.Namespace, Name: p.Name, Operation: operation,
-		Author: c.author, AtMillis: c.at.UnixMilli(), Digest: p.Digest, Source: p.Source,
+		Author: c.author, AtMillis: c.at.UnixMilli(), Digest: p.Digest, Source: p.Source, Rollout: c.rollout,
 	}
 	r.Chain = link(c.last.Chain, r)
 	c.last = r

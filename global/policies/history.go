@@ -91,7 +91,7 @@ func (s *Service) PolicyHistory(_ context.Context, r *connect.Request[pb.PolicyH
 		if len(out.Items) >= limit || bytes >= maxHistoryBytes {
 			break
 		}
-		if matches(revision.Kind, revision.Namespace, revision.Name) {
+		if upTo := r.Msg.GetUpTo(); (upTo == 0 || revision.Revision <= upTo) && matches(revision.Kind, revision.Namespace, revision.Name) {
 			out.Items = append(out.Items, meshpb.EncodePolicyRevision(revision))
 			bytes += len(revision.Source)
 		}

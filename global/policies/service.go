@@ -7,12 +7,15 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
 
 	pb "github.com/periplus-mesh/periplus/api/periplus/v1"
+	"github.com/periplus-mesh/periplus/global/forecast"
 	"github.com/periplus-mesh/periplus/global/replica"
+	"github.com/periplus-mesh/periplus/global/rollout"
 	"github.com/periplus-mesh/periplus/internal/mesh"
 	"github.com/periplus-mesh/periplus/internal/meshpb"
 	"github.com/periplus-mesh/periplus/internal/policy"
@@ -22,6 +25,8 @@ import (
 const (
 	apply  = "apply"
 	remove = "delete"
+	begin  = "rollout"
+	halt   = "halt"
 )
 
 // attempts to commit against other writers before giving up.
@@ -37,7 +42,7 @@ type Proposer interface {
 	Propose(context.Context, *pb.Command) (*pb.CommandResult, error)
 }
 
-// Config of the service. All fields but Lacking are needed.
+// Config of the service. All fields but Lacking, Reports and Leads are needed.
 type Config struct {
 	State    State
 	Proposer Proposer
@@ -46,18 +51,28 @@ type Config struct {
 	// Lacking names the controllers that do not know a kind of policies, or for "" those that cannot read what release 90dea64
 	// does not know, as in the middle of an upgrade; nil: all know all.
 	Lacking func(kind string) []string
-	Log     *slog.Logger
+	// Reports are the latest load reports; nil: there are none.
+	Reports func() rollout.Reports
+	// Leads tells whether this replica moves rollouts on; [Service.Run] needs it.
+	Leads func() bool
+	Log   *slog.Logger
 }
 
-// Service implements periplus.v1.PolicyService.
-type Service struct{ c Config }
+// Service implements periplus.v1.PolicyService, AnalysisService and RolloutService.
+type Service struct {
+	c       Config
+	watched atomic.Pointer[pb.Rollout] // as this replica saw it last
+}
 
 // New makes the service.
 func New(c Config) *Service {
 	if c.Lacking == nil {
 		c.Lacking = func(string) []string { return nil }
 	}
-	return &Service{c}
+	if c.Reports == nil {
+		c.Reports = func() rollout.Reports { return nil }
+	}
+	return &Service{c: c}
 }
 
 // errConflict says that somebody else committed first.
@@ -75,13 +90,26 @@ func (s *Service) ApplyPolicy(ctx context.Context, r *connect.Request[pb.ApplyPo
 	}
 	var change *change
 	err = s.commit(ctx, r.Msg.GetDryRun(), func(snapshot *mesh.Snapshot) (*pb.CommandPart, error) {
+		for _, p := range parsed {
+			if err := unstaged(snapshot, mesh.PolicyKey(p.Kind, p.Namespace, p.Name)); err != nil && !r.Msg.GetDryRun() {
+				return nil, err
+			}
+		}
 		change, err = s.applied(snapshot, author, parsed)
 		return change.part, err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&pb.ApplyPolicyResponse{Items: change.items, Warnings: change.warnings(parsed, skipped)}), nil
+	return connect.NewResponse(s.response(change, parsed, skipped, r.Msg.GetDryRun())), nil
+}
+
+func (s *Service) response(c *change, parsed []policy.Parsed, skipped []*policy.Fault, dryRun bool) *pb.ApplyPolicyResponse {
+	out := &pb.ApplyPolicyResponse{Items: c.items, Warnings: c.warnings(parsed, skipped)}
+	if dryRun {
+		out.Impact = forecast.Impact(forecast.Observe(c.snapshot, s.c.Reports()), c.after())
+	}
+	return out
 }
 
 // applied computes the change that the documents make, or says which of them cannot be done.
@@ -143,6 +171,9 @@ func (s *Service) DeletePolicy(ctx context.Context, r *connect.Request[pb.Delete
 	err = s.commit(ctx, false, func(snapshot *mesh.Snapshot) (*pb.CommandPart, error) {
 		c, missing = newChange(snapshot, author), nil
 		key := mesh.PolicyKey(kind, r.Msg.GetNamespace(), r.Msg.GetName())
+		if err := unstaged(snapshot, key); err != nil {
+			return nil, err
+		}
 		if object, ok := snapshot.Get(key); ok {
 			c.remove(object.(*mesh.Policy))
 			c.cut()

@@ -2,7 +2,6 @@ package policies
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -169,7 +168,7 @@ func selects(p *mesh.Policy, slice *mesh.EndpointSlice, labels map[string]string
 
 // clientTakes tells whether a proxy takes the clusters and routes that a client of the view gets.
 func clientTakes(s *mesh.Snapshot, client translate.View, w translate.Workload) error {
-	client.Workload = workload(w)
+	client.Workload = w.JSON()
 	of := catalog.Of(client)
 	for _, kind := range []xds.Type{xds.Cluster, xds.VirtualHost, xds.Route, xds.Listener} {
 		for name := range of.Names(s, kind) {
@@ -190,7 +189,7 @@ func serverTakes(s *mesh.Snapshot, server translate.View, service mesh.ServiceNa
 			EndpointPort: uint16(15006 + i), App: fmt.Sprint("127.0.0.1:", 8080+i),
 		})
 	}
-	server.Workload = workload(w)
+	server.Workload = w.JSON()
 	of := catalog.Of(server)
 	for _, in := range w.Inbound {
 		if rbac.Of(s, server, w, in).Exceeded {
@@ -201,14 +200,6 @@ func serverTakes(s *mesh.Snapshot, server translate.View, service mesh.ServiceNa
 		}
 	}
 	return nil
-}
-
-func workload(w translate.Workload) string {
-	data, err := json.Marshal(w)
-	if err != nil {
-		panic(err) // strings and numbers
-	}
-	return string(data)
 }
 
 func check(s *mesh.Snapshot, of *catalog.Catalog, kind xds.Type, name string) error {

@@ -13,12 +13,15 @@ import (
 	"github.com/periplus-mesh/periplus/internal/mesh"
 )
 
+// frozenAfter is the silence of an agent that keeps its stream: it reports every two seconds, and replicas tell each other every second.
+const frozenAfter = 3500 * time.Millisecond
+
 // clusters are what the judgement knows of each.
 func (s *Survey) clusters(snapshot *mesh.Snapshot, view map[mesh.ClusterID]observe.Seen, now time.Time) (out []judge.Cluster) {
 	for c := range snapshot.Clusters() {
 		seen, heard := view[c.ID]
 		cluster := judge.Cluster{ID: string(c.ID), Region: c.Region, Drained: c.State == mesh.ClusterDrained, Heard: heard}
-		if heard && !seen.Connected {
+		if heard && (!seen.Connected || seen.Age > frozenAfter) {
 			cluster.Silence = seen.Age
 		}
 		if gateways := s.memory.stocks[place{cluster: c.ID}]; gateways != nil {

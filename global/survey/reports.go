@@ -45,6 +45,16 @@ func (r *reports) take(view map[mesh.ClusterID]observe.Seen, now time.Time) {
 	maps.DeleteFunc(r.all, func(id mesh.ClusterID, _ []timed) bool { _, ok := view[id]; return !ok })
 }
 
+func (r *reports) lately() map[mesh.ClusterID][]*pb.LoadReport {
+	out := make(map[mesh.ClusterID][]*pb.LoadReport, len(r.all))
+	for id, all := range r.all {
+		for _, t := range all {
+			out[id] = append(out[id], t.report)
+		}
+	}
+	return out
+}
+
 // regions are those of which there are reports.
 func (r *reports) regions(s *mesh.Snapshot) (out []string) {
 	for id, all := range r.all {
@@ -180,6 +190,11 @@ func namesOf(s *mesh.Snapshot) *names {
 		out := &names{services: map[string]bool{}, regions: map[string]bool{}, domains: map[string]string{}}
 		for name := range s.ServiceNames() {
 			out.services[name.String()] = true
+		}
+		for _, object := range s.Scan(string(mesh.KindPolicy) + "/") {
+			for _, host := range object.(*mesh.Policy).Touches().LeadsTo { // a misspelt destination is where requests fail
+				out.services[host.String()] = true
+			}
 		}
 		for c := range s.Clusters() {
 			out.regions[c.Region], out.domains[c.TrustDomain.Name()] = true, c.Region

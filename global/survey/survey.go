@@ -71,8 +71,9 @@ type Look struct {
 	// LoadAge is how old the newest load report of each region is; a region without one is missing.
 	LoadAge map[string]time.Duration
 	// Calls are who calls whom.
-	Calls []*pb.Call
-	lost  []*pb.LostStock
+	Calls   []*pb.Call
+	lost    []*pb.LostStock
+	reports map[mesh.ClusterID][]*pb.LoadReport
 }
 
 // New returns a Survey that looks at nothing before Run.
@@ -81,6 +82,9 @@ func New(c Config) *Survey {
 	s.Latest.Set(new(Look))
 	return s
 }
+
+// Reports are those of each cluster in the last ten seconds, the oldest first. They must not be written.
+func (s *Survey) Reports() map[mesh.ClusterID][]*pb.LoadReport { return s.Latest.Latest().reports }
 
 // Run looks until ctx is done. It begins once the state is complete: what has not come yet would seem to be lost.
 func (s *Survey) Run(ctx context.Context) error {
@@ -144,6 +148,7 @@ func (s *Survey) look(now time.Time) {
 			}
 		}
 	}
+	look.reports = s.reports.lately()
 	s.record(snapshot, look)
 	s.Latest.Set(look)
 }

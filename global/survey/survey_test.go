@@ -27,9 +27,10 @@ func (g *group) LeaderHeard() time.Time    { return began.Add(time.Hour) }
 // lab is a mesh of two regions, east and west, with a catalog of two endpoints and two gateways each, seen by replica a.
 type lab struct {
 	*Survey
-	store *mesh.Store
-	board *observe.Board
-	now   time.Time
+	store  *mesh.Store
+	board  *observe.Board
+	now    time.Time
+	silent mesh.ClusterID
 }
 
 func newLab(t *testing.T) *lab {
@@ -77,6 +78,11 @@ func load(rows ...*pb.LoadRow) *pb.LoadReport { return &pb.LoadReport{WindowMs: 
 // run lets some seconds pass, with a report of each agent every two.
 func (l *lab) run(seconds int, report func(mesh.ClusterID) *pb.LoadReport) {
 	for i := range 2 * seconds {
+		for _, id := range []mesh.ClusterID{"east", "west"} {
+			if id != l.silent {
+				l.board.Heard(id, l.now)
+			}
+		}
 		if i%4 == 0 && report != nil {
 			for _, id := range []mesh.ClusterID{"east", "west"} {
 				l.board.Load(id, report(id), l.now)
@@ -218,6 +224,9 @@ func TestSilence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	l.silent = "west" // frozen, with its stream open
+	l.run(5, nil)
+	l.says(t, "Nothing is heard from west")
 	l.board.Disconnect(stream, l.now)
 	l.run(5, nil)
 	l.says(t, "Nothing is heard from west")

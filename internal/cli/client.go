@@ -39,6 +39,8 @@ type Client struct {
 	Analysis periplusv1connect.AnalysisServiceClient
 	Status   periplusv1connect.StatusServiceClient
 	History  periplusv1connect.HistoryServiceClient
+	Forecast periplusv1connect.ForecastServiceClient
+	Rollouts periplusv1connect.RolloutServiceClient
 }
 
 // Connect makes a client. Nothing is dialled before the first call.
@@ -74,6 +76,8 @@ func NewClient(client *http.Client, base string) *Client {
 		Analysis: periplusv1connect.NewAnalysisServiceClient(client, base, bounded),
 		Status:   periplusv1connect.NewStatusServiceClient(client, base, bounded),
 		History:  periplusv1connect.NewHistoryServiceClient(client, base, bounded),
+		Forecast: periplusv1connect.NewForecastServiceClient(client, base, bounded),
+		Rollouts: periplusv1connect.NewRolloutServiceClient(client, base, bounded),
 	}
 }
 

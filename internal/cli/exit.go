@@ -51,6 +51,9 @@ func Code(err error) int {
 func Message(err error) string {
 	var remote *connect.Error
 	if errors.As(err, &remote) {
+		if remote.Code() == connect.CodeUnimplemented {
+			return "the controller is of an older release, which cannot do this: upgrade it"
+		}
 		return remote.Message()
 	}
 	return err.Error()

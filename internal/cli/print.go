@@ -137,6 +137,11 @@ func Document(w io.Writer, format string, v any) error {
 	return err
 }
 
+// Line prints a line of [Printable] text.
+func Line(w io.Writer, format string, args ...any) {
+	fmt.Fprintln(w, Printable(fmt.Sprintf(format, args...)))
+}
+
 // Printable replaces control characters: names come from other clusters, a terminal obeys what it prints.
 func Printable(s string) string {
 	return strings.Map(func(r rune) rune {

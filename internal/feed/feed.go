@@ -49,7 +49,7 @@ func (c catalog) object(s *mesh.Snapshot, key mesh.Key) (mesh.Object, bool) {
 		return nil, false
 	}
 	switch o := object.(type) {
-	case *mesh.Cluster, *mesh.Federation:
+	case *mesh.Cluster, *mesh.Federation, *mesh.Stage:
 		return o, true
 	case *mesh.Policy:
 		return o, o.AppliesTo(c.cluster) || hasSubsets(o)
@@ -221,7 +221,7 @@ func (c catalog) changed(old, now *mesh.Snapshot) []string {
 	}
 	for key, change := range mesh.Diff(old, now) {
 		switch key.Kind() {
-		case mesh.KindCluster, mesh.KindFederation, mesh.KindPolicy:
+		case mesh.KindCluster, mesh.KindFederation, mesh.KindPolicy, mesh.KindStage:
 			names[string(key)] = true
 		case mesh.KindGateway:
 			if cluster, _ := key.Cluster(); cluster != c.cluster {

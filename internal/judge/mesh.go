@@ -24,7 +24,7 @@ type Mesh struct {
 type Cluster struct {
 	ID, Region string
 	Drained    bool
-	// Heard: its agent was heard at all. Silence is for how long it has not been heard, once its stream has ended.
+	// Heard: its agent was heard at all. Silence is for how long it has not been heard, once its stream has ended or a report is overdue.
 	Heard   bool
 	Silence time.Duration
 	// Gateways that work, and how many there should be: those that were there, or one where others need one.
@@ -107,7 +107,7 @@ func (c *Change) touches(f *Finding) bool {
 		case t == ".":
 			return true
 		case strings.Contains(t, "."):
-			return t == f.Service || t[0] == '.' && strings.HasSuffix(f.Service, t)
+			return t == f.Service || t == f.Because || t[0] == '.' && strings.HasSuffix(f.Service, t)
 		}
 		return !c.ofServices() && (t == f.Region || t == f.Cluster)
 	})

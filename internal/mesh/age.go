@@ -63,7 +63,7 @@ func firstRevisions(objects []Object) map[Key]uint64 {
 		key := PolicyKey(r.Kind, r.Namespace, r.Name)
 		if _, exists := first[key]; r.Operation == "delete" {
 			delete(first, key)
-		} else if !exists {
+		} else if !exists && r.Operation == "apply" {
 			first[key] = r.Revision
 		}
 	}

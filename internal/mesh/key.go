@@ -21,6 +21,7 @@ const (
 	KindJoinToken      Kind = "token"      // token/<sha-256>
 	KindCursor         Kind = "cursor"     // cursor/<cluster>
 	KindRemovedReplica Kind = "removed"    // removed/<replica>
+	KindStage          Kind = "stage"      // stage/policies
 )
 
 // Key is an object's unique name in the map.

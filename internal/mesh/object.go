@@ -199,12 +199,13 @@ type PolicyRevision struct {
 	Revision        uint64 // 1, 2, 3, ...
 	Kind            PolicyKind
 	Namespace, Name string
-	Operation       string // apply, delete
+	Operation       string // apply, delete; rollout, halt: these two leave what is in force as it is
 	Author          string // SPIFFE ID from the verified certificate
 	AtMillis        int64
 	Digest          string // hex SHA-256 of Source
 	Chain           string // hex SHA-256 over the previous Chain and this entry
 	Source          []byte
+	Rollout         []byte // how a rollout went, on its last revision; opaque here
 	Rest            Rest
 }
 

@@ -50,6 +50,8 @@ func decode(o *pb.Object) (mesh.Object, error) {
 		return decodeJoinToken(kind.JoinToken)
 	case *pb.Object_Cursor:
 		return DecodeCursor(kind.Cursor), nil
+	case *pb.Object_Stage:
+		return decodeStage(kind.Stage), nil
 	case *pb.Object_RemovedReplica:
 		r := kind.RemovedReplica
 		return &mesh.RemovedReplica{ID: r.GetId(), RemovedAtMillis: r.GetRemovedAtMs(), Rest: rest(r)}, nil
@@ -260,7 +262,7 @@ func DecodePolicyRevision(r *pb.PolicyRevision) *mesh.PolicyRevision {
 	return &mesh.PolicyRevision{
 		Revision: r.GetRevision(), Kind: mesh.PolicyKind(r.GetKind()), Namespace: r.GetNamespace(), Name: r.GetName(),
 		Operation: r.GetOperation(), Author: r.GetAuthor(), AtMillis: r.GetAtMs(), Digest: r.GetDigest(), Chain: r.GetChain(), Source: r.GetSource(),
-		Rest: rest(r),
+		Rollout: r.GetRollout(), Rest: rest(r),
 	}
 }
 

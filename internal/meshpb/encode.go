@@ -71,6 +71,8 @@ func Encode(o mesh.Object) *pb.Object {
 		return &pb.Object{Kind: &pb.Object_Cursor{Cursor: withRest(&pb.Cursor{
 			Cluster: string(o.Cluster), Epoch: o.Epoch, Sequence: o.Sequence,
 		}, o.Rest)}}
+	case *mesh.Stage:
+		return &pb.Object{Kind: &pb.Object_Stage{Stage: encodeStage(o)}}
 	case *mesh.RemovedReplica:
 		gone := &pb.RemovedReplica{Id: o.ID, RemovedAtMs: o.RemovedAtMillis}
 		return &pb.Object{Kind: &pb.Object_RemovedReplica{RemovedReplica: withRest(gone, o.Rest)}}
@@ -203,6 +205,6 @@ func EncodePolicy(p *mesh.Policy) *pb.Policy {
 func EncodePolicyRevision(r *mesh.PolicyRevision) *pb.PolicyRevision {
 	return withRest(&pb.PolicyRevision{
 		Revision: r.Revision, Kind: string(r.Kind), Namespace: r.Namespace, Name: r.Name, Operation: r.Operation,
-		Author: r.Author, AtMs: r.AtMillis, Digest: r.Digest, Chain: r.Chain, Source: r.Source,
+		Author: r.Author, AtMs: r.AtMillis, Digest: r.Digest, Chain: r.Chain, Source: r.Source, Rollout: r.Rollout,
 	}, r.Rest)
 }

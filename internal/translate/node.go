@@ -49,8 +49,8 @@ func ViewOf(role Role, cluster mesh.ClusterID, namespace string, node *corev3.No
 		return View{}, fmt.Errorf("node metadata: %w", err)
 	}
 	workload.Envoy = node.GetUserAgentName() == envoyUserAgent
-	v.Workload, err = workload.canonical()
-	return v, err
+	v.Workload = workload.JSON()
+	return v, nil
 }
 
 // ViewFor makes the view of a client whose verified identity is id, in the registered cluster that its trust domain
@@ -164,11 +164,14 @@ func (in *Inbound) Address() (string, uint16) {
 	return address.Addr().String(), address.Port()
 }
 
-// canonical is the workload as JSON with its parts in order, so that equal workloads make equal views.
-func (w Workload) canonical() (string, error) {
+// JSON is the workload as a [View] has it, with its parts in order, so that equal workloads make equal views.
+func (w Workload) JSON() string {
 	slices.SortFunc(w.Inbound, func(a, b Inbound) int { return int(a.EndpointPort) - int(b.EndpointPort) })
 	data, err := json.Marshal(w)
-	return string(data), err
+	if err != nil {
+		panic(err) // strings and numbers
+	}
+	return string(data)
 }
 
 // Declared is what ViewOf put into the view; a view made otherwise may have none.

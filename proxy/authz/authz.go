@@ -62,6 +62,17 @@ func Barred(rules []*config.RBAC, peer *Peer) (barred bool, policy string) {
 	return false, ""
 }
 
+// Allowing is the policy that lets in a request which is granted, or a connection for nil; "": none has to.
+func Allowing(rules []*config.RBAC, peer *Peer, r *route.Request) (policy string) {
+	s := &subject{peer: peer, request: r}
+	for _, rule := range rules {
+		if rule.Action == config.RBACAllow && !rule.Shadow {
+			policy, _ = s.matching(rule, false)
+		}
+	}
+	return policy
+}
+
 // evaluate: first whatever denies, then whatever must allow. Shadow and log rules decide nothing.
 func evaluate(rules []*config.RBAC, s *subject) (Permit, string) {
 	for _, r := range rules {

@@ -78,3 +78,6 @@ func isGRPC(r *Request) bool {
 	rest, ok := strings.CutPrefix(value, "application/grpc")
 	return ok && (rest == "" || rest[0] == '+' || rest[0] == ';')
 }
+
+// Matches tells whether a request meets all of m.
+func Matches(m *config.RouteMatch, r *Request) bool { return matchRoute(m, r) }

@@ -286,3 +286,11 @@ func (r *Route) Choose(random uint64) *Destination {
 	}
 	return &r.Destinations[len(r.Destinations)-1]
 }
+
+// Routes are those that a request for an authority is tried against, in order; the caller must not write them.
+func (t *Table) Routes(authority string) []*Route {
+	if h := t.host(authority); h != nil {
+		return h.compiled()
+	}
+	return nil
+}

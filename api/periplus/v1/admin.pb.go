@@ -881,7 +881,9 @@ type ApplyPolicyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Items []*AppliedPolicy       `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
 	// Likely slips in the documents; they were applied all the same.
-	Warnings      []*Finding `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []*Finding `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// What the change would do; of a dry run only.
+	Impact        *Impact `protobuf:"bytes,3,opt,name=impact,proto3" json:"impact,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -926,6 +928,13 @@ func (x *ApplyPolicyResponse) GetItems() []*AppliedPolicy {
 func (x *ApplyPolicyResponse) GetWarnings() []*Finding {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *ApplyPolicyResponse) GetImpact() *Impact {
+	if x != nil {
+		return x.Impact
 	}
 	return nil
 }
@@ -1441,7 +1450,9 @@ type PolicyHistoryRequest struct {
 	Namespace string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// 0 = 100, at most 500; newest first. Fewer are returned when their documents are large.
-	Limit         uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The newest revision that is wanted; 0: the newest that there is.
+	UpTo          uint64 `protobuf:"varint,5,opt,name=up_to,json=upTo,proto3" json:"up_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1500,6 +1511,13 @@ func (x *PolicyHistoryRequest) GetName() string {
 func (x *PolicyHistoryRequest) GetLimit() uint32 {
 	if x != nil {
 		return x.Limit
+	}
+	return 0
+}
+
+func (x *PolicyHistoryRequest) GetUpTo() uint64 {
+	if x != nil {
+		return x.UpTo
 	}
 	return 0
 }
@@ -2091,6 +2109,14 @@ type ExplainRequest struct {
 	Subset      string `protobuf:"bytes,5,opt,name=subset,proto3" json:"subset,omitempty"`
 	// Namespace of the client; decides which rules apply.
 	FromNamespace string `protobuf:"bytes,6,opt,name=from_namespace,json=fromNamespace,proto3" json:"from_namespace,omitempty"`
+	// Who asks: a service (storefront.shop), the id or name of a proxy, or a SPIFFE ID. "": who asks for the service most there.
+	Caller string `protobuf:"bytes,7,opt,name=caller,proto3" json:"caller,omitempty"`
+	// "": GET
+	Method string `protobuf:"bytes,8,opt,name=method,proto3" json:"method,omitempty"`
+	// With its query; "": /
+	Path string `protobuf:"bytes,9,opt,name=path,proto3" json:"path,omitempty"`
+	// "name: value"
+	Headers       []string `protobuf:"bytes,10,rep,name=headers,proto3" json:"headers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2167,15 +2193,45 @@ func (x *ExplainRequest) GetFromNamespace() string {
 	return ""
 }
 
+func (x *ExplainRequest) GetCaller() string {
+	if x != nil {
+		return x.Caller
+	}
+	return ""
+}
+
+func (x *ExplainRequest) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *ExplainRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ExplainRequest) GetHeaders() []string {
+	if x != nil {
+		return x.Headers
+	}
+	return nil
+}
+
 type ExplainResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	Service       string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	Port          uint32                 `protobuf:"varint,3,opt,name=port,proto3" json:"port,omitempty"`
-	From          string                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
-	Levels        []*ExplainedLevel      `protobuf:"bytes,5,rep,name=levels,proto3" json:"levels,omitempty"`
-	Dropped       []*ExplainedEndpoint   `protobuf:"bytes,6,rep,name=dropped,proto3" json:"dropped,omitempty"`
-	Rules         []string               `protobuf:"bytes,7,rep,name=rules,proto3" json:"rules,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Service  string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	Port     uint32                 `protobuf:"varint,3,opt,name=port,proto3" json:"port,omitempty"`
+	From     string                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
+	Levels   []*ExplainedLevel      `protobuf:"bytes,5,rep,name=levels,proto3" json:"levels,omitempty"`
+	Dropped  []*ExplainedEndpoint   `protobuf:"bytes,6,rep,name=dropped,proto3" json:"dropped,omitempty"`
+	Rules    []string               `protobuf:"bytes,7,rep,name=rules,proto3" json:"rules,omitempty"`
+	// The whole way of the request. Levels, dropped and rules above are of the service that was named, wherever routes lead.
+	Journey       *Journey `protobuf:"bytes,8,opt,name=journey,proto3" json:"journey,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2259,6 +2315,347 @@ func (x *ExplainResponse) GetRules() []string {
 	return nil
 }
 
+func (x *ExplainResponse) GetJourney() *Journey {
+	if x != nil {
+		return x.Journey
+	}
+	return nil
+}
+
+// Journey is what the proxies do with one request.
+type Journey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The caller's service, or its account if no such proxy runs; and its SPIFFE ID.
+	Caller   string `protobuf:"bytes,1,opt,name=caller,proto3" json:"caller,omitempty"`
+	Identity string `protobuf:"bytes,2,opt,name=identity,proto3" json:"identity,omitempty"`
+	// "GET catalog.shop/items"
+	Request string `protobuf:"bytes,3,opt,name=request,proto3" json:"request,omitempty"`
+	// What the caller's proxy does, in order.
+	Steps []*JourneyStep `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`
+	Legs  []*JourneyLeg  `protobuf:"bytes,5,rep,name=legs,proto3" json:"legs,omitempty"`
+	// How such requests end, the most first; their shares sum to 1.
+	Outcomes []*Outcome `protobuf:"bytes,6,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	// The same in a sentence.
+	Verdict       string `protobuf:"bytes,7,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Journey) Reset() {
+	*x = Journey{}
+	mi := &file_periplus_v1_admin_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Journey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Journey) ProtoMessage() {}
+
+func (x *Journey) ProtoReflect() protoreflect.Message {
+	mi := &file_periplus_v1_admin_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Journey.ProtoReflect.Descriptor instead.
+func (*Journey) Descriptor() ([]byte, []int) {
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *Journey) GetCaller() string {
+	if x != nil {
+		return x.Caller
+	}
+	return ""
+}
+
+func (x *Journey) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *Journey) GetRequest() string {
+	if x != nil {
+		return x.Request
+	}
+	return ""
+}
+
+func (x *Journey) GetSteps() []*JourneyStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *Journey) GetLegs() []*JourneyLeg {
+	if x != nil {
+		return x.Legs
+	}
+	return nil
+}
+
+func (x *Journey) GetOutcomes() []*Outcome {
+	if x != nil {
+		return x.Outcomes
+	}
+	return nil
+}
+
+func (x *Journey) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+type JourneyStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// policy, skipped (a route that does not match), route, filter
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// Of the policy that it names; 0: none.
+	Revision      uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JourneyStep) Reset() {
+	*x = JourneyStep{}
+	mi := &file_periplus_v1_admin_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JourneyStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JourneyStep) ProtoMessage() {}
+
+func (x *JourneyStep) ProtoReflect() protoreflect.Message {
+	mi := &file_periplus_v1_admin_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JourneyStep.ProtoReflect.Descriptor instead.
+func (*JourneyStep) Descriptor() ([]byte, []int) {
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *JourneyStep) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *JourneyStep) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *JourneyStep) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+// JourneyLeg is one destination of the route.
+type JourneyLeg struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Port    uint32                 `protobuf:"varint,2,opt,name=port,proto3" json:"port,omitempty"`
+	Subset  string                 `protobuf:"bytes,3,opt,name=subset,proto3" json:"subset,omitempty"`
+	// Of all requests, 0..1. Shares in the levels are of this leg's.
+	Share         float64              `protobuf:"fixed64,4,opt,name=share,proto3" json:"share,omitempty"`
+	Levels        []*ExplainedLevel    `protobuf:"bytes,5,rep,name=levels,proto3" json:"levels,omitempty"`
+	Dropped       []*ExplainedEndpoint `protobuf:"bytes,6,rep,name=dropped,proto3" json:"dropped,omitempty"`
+	Rules         []string             `protobuf:"bytes,7,rep,name=rules,proto3" json:"rules,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JourneyLeg) Reset() {
+	*x = JourneyLeg{}
+	mi := &file_periplus_v1_admin_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JourneyLeg) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JourneyLeg) ProtoMessage() {}
+
+func (x *JourneyLeg) ProtoReflect() protoreflect.Message {
+	mi := &file_periplus_v1_admin_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JourneyLeg.ProtoReflect.Descriptor instead.
+func (*JourneyLeg) Descriptor() ([]byte, []int) {
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *JourneyLeg) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *JourneyLeg) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *JourneyLeg) GetSubset() string {
+	if x != nil {
+		return x.Subset
+	}
+	return ""
+}
+
+func (x *JourneyLeg) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *JourneyLeg) GetLevels() []*ExplainedLevel {
+	if x != nil {
+		return x.Levels
+	}
+	return nil
+}
+
+func (x *JourneyLeg) GetDropped() []*ExplainedEndpoint {
+	if x != nil {
+		return x.Dropped
+	}
+	return nil
+}
+
+func (x *JourneyLeg) GetRules() []string {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+type Outcome struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// delivered (to the application), answered (by a proxy, as a route says), denied, no_route, failed
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// What a proxy answers; 0 for what is delivered, and for TCP.
+	Status uint32 `protobuf:"varint,2,opt,name=status,proto3" json:"status,omitempty"`
+	// 0..1
+	Share  float64 `protobuf:"fixed64,3,opt,name=share,proto3" json:"share,omitempty"`
+	Reason string  `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Of the policy that decides; 0: none.
+	Revision      uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outcome) Reset() {
+	*x = Outcome{}
+	mi := &file_periplus_v1_admin_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outcome) ProtoMessage() {}
+
+func (x *Outcome) ProtoReflect() protoreflect.Message {
+	mi := &file_periplus_v1_admin_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
+func (*Outcome) Descriptor() ([]byte, []int) {
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *Outcome) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Outcome) GetStatus() uint32 {
+	if x != nil {
+		return x.Status
+	}
+	return 0
+}
+
+func (x *Outcome) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *Outcome) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Outcome) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 type ExplainedLevel struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Priority uint32                 `protobuf:"varint,1,opt,name=priority,proto3" json:"priority,omitempty"`
@@ -2271,7 +2668,7 @@ type ExplainedLevel struct {
 
 func (x *ExplainedLevel) Reset() {
 	*x = ExplainedLevel{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[35]
+	mi := &file_periplus_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2283,7 +2680,7 @@ func (x *ExplainedLevel) String() string {
 func (*ExplainedLevel) ProtoMessage() {}
 
 func (x *ExplainedLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[35]
+	mi := &file_periplus_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2296,7 +2693,7 @@ func (x *ExplainedLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedLevel.ProtoReflect.Descriptor instead.
 func (*ExplainedLevel) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ExplainedLevel) GetPriority() uint32 {
@@ -2331,14 +2728,22 @@ type ExplainedEndpoint struct {
 	Share    float64                `protobuf:"fixed64,7,opt,name=share,proto3" json:"share,omitempty"`
 	Reason   string                 `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	// How many endpoints stand behind it (a gateway), else 1.
-	StandsFor     uint32 `protobuf:"varint,9,opt,name=stands_for,json=standsFor,proto3" json:"stands_for,omitempty"`
+	StandsFor uint32 `protobuf:"varint,9,opt,name=stands_for,json=standsFor,proto3" json:"stands_for,omitempty"`
+	// What a request gets there if that is not the application's answer: "403", "403 in part", "503", "closed".
+	Answer string `protobuf:"bytes,10,opt,name=answer,proto3" json:"answer,omitempty"`
+	// Requests per second that it, or what stands behind it, is declared to take; 0: not declared.
+	Capacity float64 `protobuf:"fixed64,11,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	// How much of the service's capacity in its region is in use, from 0; 0 also where that is not known.
+	Used float64 `protobuf:"fixed64,12,opt,name=used,proto3" json:"used,omitempty"`
+	// What half of the requests from the caller's region to its region take at most; 0: there are none.
+	P50Ms         float64 `protobuf:"fixed64,13,opt,name=p50_ms,json=p50Ms,proto3" json:"p50_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExplainedEndpoint) Reset() {
 	*x = ExplainedEndpoint{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[36]
+	mi := &file_periplus_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2350,7 +2755,7 @@ func (x *ExplainedEndpoint) String() string {
 func (*ExplainedEndpoint) ProtoMessage() {}
 
 func (x *ExplainedEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[36]
+	mi := &file_periplus_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2363,7 +2768,7 @@ func (x *ExplainedEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedEndpoint.ProtoReflect.Descriptor instead.
 func (*ExplainedEndpoint) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ExplainedEndpoint) GetName() string {
@@ -2429,6 +2834,34 @@ func (x *ExplainedEndpoint) GetStandsFor() uint32 {
 	return 0
 }
 
+func (x *ExplainedEndpoint) GetAnswer() string {
+	if x != nil {
+		return x.Answer
+	}
+	return ""
+}
+
+func (x *ExplainedEndpoint) GetCapacity() float64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
+func (x *ExplainedEndpoint) GetUsed() float64 {
+	if x != nil {
+		return x.Used
+	}
+	return 0
+}
+
+func (x *ExplainedEndpoint) GetP50Ms() float64 {
+	if x != nil {
+		return x.P50Ms
+	}
+	return 0
+}
+
 type ListMembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2437,7 +2870,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[37]
+	mi := &file_periplus_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2449,7 +2882,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[37]
+	mi := &file_periplus_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2462,7 +2895,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 type ListMembersResponse struct {
@@ -2474,7 +2907,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[38]
+	mi := &file_periplus_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2486,7 +2919,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[38]
+	mi := &file_periplus_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2499,7 +2932,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListMembersResponse) GetItems() []*MemberStatus {
@@ -2528,7 +2961,7 @@ type MemberStatus struct {
 
 func (x *MemberStatus) Reset() {
 	*x = MemberStatus{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[39]
+	mi := &file_periplus_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2973,7 @@ func (x *MemberStatus) String() string {
 func (*MemberStatus) ProtoMessage() {}
 
 func (x *MemberStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[39]
+	mi := &file_periplus_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2986,7 @@ func (x *MemberStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberStatus.ProtoReflect.Descriptor instead.
 func (*MemberStatus) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *MemberStatus) GetId() string {
@@ -2623,7 +3056,7 @@ type AddMemberRequest struct {
 
 func (x *AddMemberRequest) Reset() {
 	*x = AddMemberRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[40]
+	mi := &file_periplus_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2635,7 +3068,7 @@ func (x *AddMemberRequest) String() string {
 func (*AddMemberRequest) ProtoMessage() {}
 
 func (x *AddMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[40]
+	mi := &file_periplus_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2648,7 +3081,7 @@ func (x *AddMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMemberRequest.ProtoReflect.Descriptor instead.
 func (*AddMemberRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AddMemberRequest) GetId() string {
@@ -2680,7 +3113,7 @@ type AddMemberResponse struct {
 
 func (x *AddMemberResponse) Reset() {
 	*x = AddMemberResponse{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[41]
+	mi := &file_periplus_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +3125,7 @@ func (x *AddMemberResponse) String() string {
 func (*AddMemberResponse) ProtoMessage() {}
 
 func (x *AddMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[41]
+	mi := &file_periplus_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +3138,7 @@ func (x *AddMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMemberResponse.ProtoReflect.Descriptor instead.
 func (*AddMemberResponse) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 type RemoveMemberRequest struct {
@@ -2717,7 +3150,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[42]
+	mi := &file_periplus_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2729,7 +3162,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[42]
+	mi := &file_periplus_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2742,7 +3175,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -2760,7 +3193,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[43]
+	mi := &file_periplus_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2772,7 +3205,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[43]
+	mi := &file_periplus_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2785,7 +3218,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 type TrustStatusRequest struct {
@@ -2796,7 +3229,7 @@ type TrustStatusRequest struct {
 
 func (x *TrustStatusRequest) Reset() {
 	*x = TrustStatusRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[44]
+	mi := &file_periplus_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2808,7 +3241,7 @@ func (x *TrustStatusRequest) String() string {
 func (*TrustStatusRequest) ProtoMessage() {}
 
 func (x *TrustStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[44]
+	mi := &file_periplus_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2821,7 +3254,7 @@ func (x *TrustStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustStatusRequest.ProtoReflect.Descriptor instead.
 func (*TrustStatusRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 type TrustStatusResponse struct {
@@ -2833,7 +3266,7 @@ type TrustStatusResponse struct {
 
 func (x *TrustStatusResponse) Reset() {
 	*x = TrustStatusResponse{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[45]
+	mi := &file_periplus_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2845,7 +3278,7 @@ func (x *TrustStatusResponse) String() string {
 func (*TrustStatusResponse) ProtoMessage() {}
 
 func (x *TrustStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[45]
+	mi := &file_periplus_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2858,7 +3291,7 @@ func (x *TrustStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustStatusResponse.ProtoReflect.Descriptor instead.
 func (*TrustStatusResponse) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TrustStatusResponse) GetItems() []*TrustDomainStatus {
@@ -2891,7 +3324,7 @@ type TrustDomainStatus struct {
 
 func (x *TrustDomainStatus) Reset() {
 	*x = TrustDomainStatus{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[46]
+	mi := &file_periplus_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2903,7 +3336,7 @@ func (x *TrustDomainStatus) String() string {
 func (*TrustDomainStatus) ProtoMessage() {}
 
 func (x *TrustDomainStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[46]
+	mi := &file_periplus_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2916,7 +3349,7 @@ func (x *TrustDomainStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustDomainStatus.ProtoReflect.Descriptor instead.
 func (*TrustDomainStatus) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *TrustDomainStatus) GetTrustDomain() string {
@@ -3021,7 +3454,7 @@ type TrustPeerStatus struct {
 
 func (x *TrustPeerStatus) Reset() {
 	*x = TrustPeerStatus{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[47]
+	mi := &file_periplus_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3033,7 +3466,7 @@ func (x *TrustPeerStatus) String() string {
 func (*TrustPeerStatus) ProtoMessage() {}
 
 func (x *TrustPeerStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[47]
+	mi := &file_periplus_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3046,7 +3479,7 @@ func (x *TrustPeerStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustPeerStatus.ProtoReflect.Descriptor instead.
 func (*TrustPeerStatus) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *TrustPeerStatus) GetCluster() string {
@@ -3122,7 +3555,7 @@ type ListProxiesRequest struct {
 
 func (x *ListProxiesRequest) Reset() {
 	*x = ListProxiesRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[48]
+	mi := &file_periplus_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3134,7 +3567,7 @@ func (x *ListProxiesRequest) String() string {
 func (*ListProxiesRequest) ProtoMessage() {}
 
 func (x *ListProxiesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[48]
+	mi := &file_periplus_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3147,7 +3580,7 @@ func (x *ListProxiesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProxiesRequest.ProtoReflect.Descriptor instead.
 func (*ListProxiesRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListProxiesRequest) GetCluster() string {
@@ -3167,7 +3600,7 @@ type ListProxiesResponse struct {
 
 func (x *ListProxiesResponse) Reset() {
 	*x = ListProxiesResponse{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[49]
+	mi := &file_periplus_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3612,7 @@ func (x *ListProxiesResponse) String() string {
 func (*ListProxiesResponse) ProtoMessage() {}
 
 func (x *ListProxiesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[49]
+	mi := &file_periplus_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3625,7 @@ func (x *ListProxiesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListProxiesResponse.ProtoReflect.Descriptor instead.
 func (*ListProxiesResponse) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ListProxiesResponse) GetItems() []*ProxyStatus {
@@ -3219,7 +3652,7 @@ type ProxyStatus struct {
 
 func (x *ProxyStatus) Reset() {
 	*x = ProxyStatus{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[50]
+	mi := &file_periplus_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3231,7 +3664,7 @@ func (x *ProxyStatus) String() string {
 func (*ProxyStatus) ProtoMessage() {}
 
 func (x *ProxyStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[50]
+	mi := &file_periplus_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3244,7 +3677,7 @@ func (x *ProxyStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProxyStatus.ProtoReflect.Descriptor instead.
 func (*ProxyStatus) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ProxyStatus) GetCluster() string {
@@ -3294,7 +3727,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[51]
+	mi := &file_periplus_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3306,7 +3739,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[51]
+	mi := &file_periplus_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3319,7 +3752,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GetStatusRequest) GetAtMs() int64 {
@@ -3359,7 +3792,7 @@ type MeshStatus struct {
 
 func (x *MeshStatus) Reset() {
 	*x = MeshStatus{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[52]
+	mi := &file_periplus_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3371,7 +3804,7 @@ func (x *MeshStatus) String() string {
 func (*MeshStatus) ProtoMessage() {}
 
 func (x *MeshStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[52]
+	mi := &file_periplus_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3384,7 +3817,7 @@ func (x *MeshStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeshStatus.ProtoReflect.Descriptor instead.
 func (*MeshStatus) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MeshStatus) GetAtMs() int64 {
@@ -3496,7 +3929,7 @@ type Trouble struct {
 
 func (x *Trouble) Reset() {
 	*x = Trouble{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[53]
+	mi := &file_periplus_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3508,7 +3941,7 @@ func (x *Trouble) String() string {
 func (*Trouble) ProtoMessage() {}
 
 func (x *Trouble) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[53]
+	mi := &file_periplus_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3521,7 +3954,7 @@ func (x *Trouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Trouble.ProtoReflect.Descriptor instead.
 func (*Trouble) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Trouble) GetId() string {
@@ -3654,7 +4087,7 @@ type RegionShare struct {
 
 func (x *RegionShare) Reset() {
 	*x = RegionShare{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[54]
+	mi := &file_periplus_v1_admin_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3666,7 +4099,7 @@ func (x *RegionShare) String() string {
 func (*RegionShare) ProtoMessage() {}
 
 func (x *RegionShare) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[54]
+	mi := &file_periplus_v1_admin_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3679,7 +4112,7 @@ func (x *RegionShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionShare.ProtoReflect.Descriptor instead.
 func (*RegionShare) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RegionShare) GetRegion() string {
@@ -3714,15 +4147,17 @@ type RegionStatus struct {
 	// How many there should be: those that were there lately.
 	Endpoints uint32 `protobuf:"varint,10,opt,name=endpoints,proto3" json:"endpoints,omitempty"`
 	// Milliseconds since its load was last reported; -1: never, and its rates are unknown, not zero.
-	AgeMs         int64    `protobuf:"varint,11,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
-	Clusters      []string `protobuf:"bytes,12,rep,name=clusters,proto3" json:"clusters,omitempty"`
+	AgeMs    int64    `protobuf:"varint,11,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`
+	Clusters []string `protobuf:"bytes,12,rep,name=clusters,proto3" json:"clusters,omitempty"`
+	// Requests per second that the healthy endpoints of the one service are declared to take; 0: not declared.
+	Capacity      float64 `protobuf:"fixed64,13,opt,name=capacity,proto3" json:"capacity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[55]
+	mi := &file_periplus_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3734,7 +4169,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[55]
+	mi := &file_periplus_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3747,7 +4182,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RegionStatus) GetName() string {
@@ -3834,6 +4269,13 @@ func (x *RegionStatus) GetClusters() []string {
 	return nil
 }
 
+func (x *RegionStatus) GetCapacity() float64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
 // RegionFlow is the requests from one region to another. An empty "to" reached nobody.
 type RegionFlow struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -3849,7 +4291,7 @@ type RegionFlow struct {
 
 func (x *RegionFlow) Reset() {
 	*x = RegionFlow{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[56]
+	mi := &file_periplus_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3861,7 +4303,7 @@ func (x *RegionFlow) String() string {
 func (*RegionFlow) ProtoMessage() {}
 
 func (x *RegionFlow) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[56]
+	mi := &file_periplus_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3874,7 +4316,7 @@ func (x *RegionFlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionFlow.ProtoReflect.Descriptor instead.
 func (*RegionFlow) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{56}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RegionFlow) GetFrom() string {
@@ -3937,7 +4379,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[57]
+	mi := &file_periplus_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3949,7 +4391,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[57]
+	mi := &file_periplus_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3962,7 +4404,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{57}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Event) GetId() uint64 {
@@ -4044,7 +4486,7 @@ type ListEventsRequest struct {
 
 func (x *ListEventsRequest) Reset() {
 	*x = ListEventsRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[58]
+	mi := &file_periplus_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4056,7 +4498,7 @@ func (x *ListEventsRequest) String() string {
 func (*ListEventsRequest) ProtoMessage() {}
 
 func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[58]
+	mi := &file_periplus_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4069,7 +4511,7 @@ func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListEventsRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{58}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ListEventsRequest) GetFromMs() int64 {
@@ -4110,7 +4552,7 @@ type ListEventsResponse struct {
 
 func (x *ListEventsResponse) Reset() {
 	*x = ListEventsResponse{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[59]
+	mi := &file_periplus_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4122,7 +4564,7 @@ func (x *ListEventsResponse) String() string {
 func (*ListEventsResponse) ProtoMessage() {}
 
 func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[59]
+	mi := &file_periplus_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4135,7 +4577,7 @@ func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListEventsResponse) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{59}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ListEventsResponse) GetItems() []*Event {
@@ -4163,7 +4605,7 @@ type GetSeriesRequest struct {
 
 func (x *GetSeriesRequest) Reset() {
 	*x = GetSeriesRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[60]
+	mi := &file_periplus_v1_admin_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4175,7 +4617,7 @@ func (x *GetSeriesRequest) String() string {
 func (*GetSeriesRequest) ProtoMessage() {}
 
 func (x *GetSeriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[60]
+	mi := &file_periplus_v1_admin_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4188,7 +4630,7 @@ func (x *GetSeriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSeriesRequest.ProtoReflect.Descriptor instead.
 func (*GetSeriesRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{60}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GetSeriesRequest) GetService() string {
@@ -4239,7 +4681,7 @@ type GetSeriesResponse struct {
 
 func (x *GetSeriesResponse) Reset() {
 	*x = GetSeriesResponse{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[61]
+	mi := &file_periplus_v1_admin_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4251,7 +4693,7 @@ func (x *GetSeriesResponse) String() string {
 func (*GetSeriesResponse) ProtoMessage() {}
 
 func (x *GetSeriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[61]
+	mi := &file_periplus_v1_admin_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4264,7 +4706,7 @@ func (x *GetSeriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSeriesResponse.ProtoReflect.Descriptor instead.
 func (*GetSeriesResponse) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{61}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetSeriesResponse) GetFromMs() int64 {
@@ -4313,7 +4755,7 @@ type RegionSeries struct {
 
 func (x *RegionSeries) Reset() {
 	*x = RegionSeries{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[62]
+	mi := &file_periplus_v1_admin_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4325,7 +4767,7 @@ func (x *RegionSeries) String() string {
 func (*RegionSeries) ProtoMessage() {}
 
 func (x *RegionSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[62]
+	mi := &file_periplus_v1_admin_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4338,7 +4780,7 @@ func (x *RegionSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionSeries.ProtoReflect.Descriptor instead.
 func (*RegionSeries) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{62}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RegionSeries) GetRegion() string {
@@ -4395,7 +4837,7 @@ type ReasonSeries struct {
 
 func (x *ReasonSeries) Reset() {
 	*x = ReasonSeries{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[63]
+	mi := &file_periplus_v1_admin_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4407,7 +4849,7 @@ func (x *ReasonSeries) String() string {
 func (*ReasonSeries) ProtoMessage() {}
 
 func (x *ReasonSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[63]
+	mi := &file_periplus_v1_admin_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4420,7 +4862,7 @@ func (x *ReasonSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReasonSeries.ProtoReflect.Descriptor instead.
 func (*ReasonSeries) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{63}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ReasonSeries) GetReason() string {
@@ -4451,7 +4893,7 @@ type PairSeries struct {
 
 func (x *PairSeries) Reset() {
 	*x = PairSeries{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[64]
+	mi := &file_periplus_v1_admin_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4463,7 +4905,7 @@ func (x *PairSeries) String() string {
 func (*PairSeries) ProtoMessage() {}
 
 func (x *PairSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[64]
+	mi := &file_periplus_v1_admin_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4476,7 +4918,7 @@ func (x *PairSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PairSeries.ProtoReflect.Descriptor instead.
 func (*PairSeries) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{64}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PairSeries) GetFrom() string {
@@ -4535,7 +4977,7 @@ type ListServiceLoadsRequest struct {
 
 func (x *ListServiceLoadsRequest) Reset() {
 	*x = ListServiceLoadsRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[65]
+	mi := &file_periplus_v1_admin_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4547,7 +4989,7 @@ func (x *ListServiceLoadsRequest) String() string {
 func (*ListServiceLoadsRequest) ProtoMessage() {}
 
 func (x *ListServiceLoadsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[65]
+	mi := &file_periplus_v1_admin_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4560,7 +5002,7 @@ func (x *ListServiceLoadsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceLoadsRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceLoadsRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{65}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ListServiceLoadsRequest) GetText() string {
@@ -4596,7 +5038,7 @@ type ListServiceLoadsResponse struct {
 
 func (x *ListServiceLoadsResponse) Reset() {
 	*x = ListServiceLoadsResponse{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[66]
+	mi := &file_periplus_v1_admin_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4608,7 +5050,7 @@ func (x *ListServiceLoadsResponse) String() string {
 func (*ListServiceLoadsResponse) ProtoMessage() {}
 
 func (x *ListServiceLoadsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[66]
+	mi := &file_periplus_v1_admin_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4621,7 +5063,7 @@ func (x *ListServiceLoadsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceLoadsResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceLoadsResponse) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{66}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListServiceLoadsResponse) GetItems() []*ServiceLoad {
@@ -4658,7 +5100,7 @@ type ServiceLoad struct {
 
 func (x *ServiceLoad) Reset() {
 	*x = ServiceLoad{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[67]
+	mi := &file_periplus_v1_admin_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4670,7 +5112,7 @@ func (x *ServiceLoad) String() string {
 func (*ServiceLoad) ProtoMessage() {}
 
 func (x *ServiceLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[67]
+	mi := &file_periplus_v1_admin_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4683,7 +5125,7 @@ func (x *ServiceLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLoad.ProtoReflect.Descriptor instead.
 func (*ServiceLoad) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{67}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ServiceLoad) GetService() string {
@@ -4752,7 +5194,7 @@ type ListCallsRequest struct {
 
 func (x *ListCallsRequest) Reset() {
 	*x = ListCallsRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[68]
+	mi := &file_periplus_v1_admin_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4764,7 +5206,7 @@ func (x *ListCallsRequest) String() string {
 func (*ListCallsRequest) ProtoMessage() {}
 
 func (x *ListCallsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[68]
+	mi := &file_periplus_v1_admin_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4777,7 +5219,7 @@ func (x *ListCallsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCallsRequest.ProtoReflect.Descriptor instead.
 func (*ListCallsRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{68}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListCallsRequest) GetService() string {
@@ -4796,7 +5238,7 @@ type ListCallsResponse struct {
 
 func (x *ListCallsResponse) Reset() {
 	*x = ListCallsResponse{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[69]
+	mi := &file_periplus_v1_admin_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4808,7 +5250,7 @@ func (x *ListCallsResponse) String() string {
 func (*ListCallsResponse) ProtoMessage() {}
 
 func (x *ListCallsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[69]
+	mi := &file_periplus_v1_admin_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4821,7 +5263,7 @@ func (x *ListCallsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCallsResponse.ProtoReflect.Descriptor instead.
 func (*ListCallsResponse) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{69}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListCallsResponse) GetItems() []*Call {
@@ -4848,7 +5290,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[70]
+	mi := &file_periplus_v1_admin_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4860,7 +5302,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[70]
+	mi := &file_periplus_v1_admin_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4873,7 +5315,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{70}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Call) GetFrom() string {
@@ -4928,7 +5370,7 @@ type ListRefusalsRequest struct {
 
 func (x *ListRefusalsRequest) Reset() {
 	*x = ListRefusalsRequest{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[71]
+	mi := &file_periplus_v1_admin_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4940,7 +5382,7 @@ func (x *ListRefusalsRequest) String() string {
 func (*ListRefusalsRequest) ProtoMessage() {}
 
 func (x *ListRefusalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[71]
+	mi := &file_periplus_v1_admin_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4953,7 +5395,7 @@ func (x *ListRefusalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRefusalsRequest.ProtoReflect.Descriptor instead.
 func (*ListRefusalsRequest) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{71}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ListRefusalsRequest) GetService() string {
@@ -4973,7 +5415,7 @@ type ListRefusalsResponse struct {
 
 func (x *ListRefusalsResponse) Reset() {
 	*x = ListRefusalsResponse{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[72]
+	mi := &file_periplus_v1_admin_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4985,7 +5427,7 @@ func (x *ListRefusalsResponse) String() string {
 func (*ListRefusalsResponse) ProtoMessage() {}
 
 func (x *ListRefusalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[72]
+	mi := &file_periplus_v1_admin_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4998,7 +5440,7 @@ func (x *ListRefusalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRefusalsResponse.ProtoReflect.Descriptor instead.
 func (*ListRefusalsResponse) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{72}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListRefusalsResponse) GetItems() []*RefusedCalls {
@@ -5027,7 +5469,7 @@ type RefusedCalls struct {
 
 func (x *RefusedCalls) Reset() {
 	*x = RefusedCalls{}
-	mi := &file_periplus_v1_admin_proto_msgTypes[73]
+	mi := &file_periplus_v1_admin_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5039,7 +5481,7 @@ func (x *RefusedCalls) String() string {
 func (*RefusedCalls) ProtoMessage() {}
 
 func (x *RefusedCalls) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_admin_proto_msgTypes[73]
+	mi := &file_periplus_v1_admin_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5052,7 +5494,7 @@ func (x *RefusedCalls) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedCalls.ProtoReflect.Descriptor instead.
 func (*RefusedCalls) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{73}
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *RefusedCalls) GetService() string {
@@ -5097,11 +5539,169 @@ func (x *RefusedCalls) GetRequestsPerSecond() float64 {
 	return 0
 }
 
+type ListLinksRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// The time that is looked at, as in GetSeriesRequest.
+	FromMs        int64 `protobuf:"varint,2,opt,name=from_ms,json=fromMs,proto3" json:"from_ms,omitempty"`
+	ToMs          int64 `protobuf:"varint,3,opt,name=to_ms,json=toMs,proto3" json:"to_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLinksRequest) Reset() {
+	*x = ListLinksRequest{}
+	mi := &file_periplus_v1_admin_proto_msgTypes[78]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLinksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLinksRequest) ProtoMessage() {}
+
+func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_periplus_v1_admin_proto_msgTypes[78]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLinksRequest.ProtoReflect.Descriptor instead.
+func (*ListLinksRequest) Descriptor() ([]byte, []int) {
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{78}
+}
+
+func (x *ListLinksRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ListLinksRequest) GetFromMs() int64 {
+	if x != nil {
+		return x.FromMs
+	}
+	return 0
+}
+
+func (x *ListLinksRequest) GetToMs() int64 {
+	if x != nil {
+		return x.ToMs
+	}
+	return 0
+}
+
+type ListLinksResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Items         []*Link                `protobuf:"bytes,1,rep,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListLinksResponse) Reset() {
+	*x = ListLinksResponse{}
+	mi := &file_periplus_v1_admin_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListLinksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListLinksResponse) ProtoMessage() {}
+
+func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_periplus_v1_admin_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListLinksResponse.ProtoReflect.Descriptor instead.
+func (*ListLinksResponse) Descriptor() ([]byte, []int) {
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *ListLinksResponse) GetItems() []*Link {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+// Link leads to a service's page in another tool.
+type Link struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Url           string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Link) Reset() {
+	*x = Link{}
+	mi := &file_periplus_v1_admin_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Link) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Link) ProtoMessage() {}
+
+func (x *Link) ProtoReflect() protoreflect.Message {
+	mi := &file_periplus_v1_admin_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Link.ProtoReflect.Descriptor instead.
+func (*Link) Descriptor() ([]byte, []int) {
+	return file_periplus_v1_admin_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *Link) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Link) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
 var File_periplus_v1_admin_proto protoreflect.FileDescriptor
 
 const file_periplus_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x17periplus/v1/admin.proto\x12\vperiplus.v1\x1a\x17periplus/v1/agent.proto\x1a\x16periplus/v1/mesh.proto\"\xb2\x01\n" +
+	"\x17periplus/v1/admin.proto\x12\vperiplus.v1\x1a\x17periplus/v1/agent.proto\x1a\x1aperiplus/v1/forecast.proto\x1a\x16periplus/v1/mesh.proto\"\xb2\x01\n" +
 	"\x16RegisterClusterRequest\x12.\n" +
 	"\acluster\x18\x01 \x01(\v2\x14.periplus.v1.ClusterR\acluster\x12*\n" +
 	"\x11token_ttl_seconds\x18\x02 \x01(\rR\x0ftokenTtlSeconds\x12\x17\n" +
@@ -5159,10 +5759,11 @@ const file_periplus_v1_admin_proto_rawDesc = "" +
 	"\tdocuments\x18\x01 \x01(\fR\tdocuments\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1c\n" +
-	"\tnamespace\x18\x04 \x01(\tR\tnamespace\"y\n" +
+	"\tnamespace\x18\x04 \x01(\tR\tnamespace\"\xa6\x01\n" +
 	"\x13ApplyPolicyResponse\x120\n" +
 	"\x05items\x18\x01 \x03(\v2\x1a.periplus.v1.AppliedPolicyR\x05items\x120\n" +
-	"\bwarnings\x18\x02 \x03(\v2\x14.periplus.v1.FindingR\bwarnings\"h\n" +
+	"\bwarnings\x18\x02 \x03(\v2\x14.periplus.v1.FindingR\bwarnings\x12+\n" +
+	"\x06impact\x18\x03 \x01(\v2\x13.periplus.v1.ImpactR\x06impact\"h\n" +
 	"\x16AnalyzePoliciesRequest\x12\x1c\n" +
 	"\tdocuments\x18\x01 \x01(\fR\tdocuments\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x1c\n" +
@@ -5196,12 +5797,13 @@ const file_periplus_v1_admin_proto_rawDesc = "" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\"2\n" +
 	"\x14DeletePolicyResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"r\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\x87\x01\n" +
 	"\x14PolicyHistoryRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
 	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"J\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\x12\x13\n" +
+	"\x05up_to\x18\x05 \x01(\x04R\x04upTo\"J\n" +
 	"\x15PolicyHistoryResponse\x121\n" +
 	"\x05items\x18\x01 \x03(\v2\x1b.periplus.v1.PolicyRevisionR\x05items\"\x11\n" +
 	"\x0fOverviewRequest\"\xa9\x03\n" +
@@ -5244,14 +5846,19 @@ const file_periplus_v1_admin_proto_rawDesc = "" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1a\n" +
 	"\bexported\x18\x02 \x01(\bR\bexported\x12\x1c\n" +
 	"\tendpoints\x18\x03 \x01(\rR\tendpoints\x12+\n" +
-	"\x11healthy_endpoints\x18\x04 \x01(\rR\x10healthyEndpoints\"\xbd\x01\n" +
+	"\x11healthy_endpoints\x18\x04 \x01(\rR\x10healthyEndpoints\"\x9b\x02\n" +
 	"\x0eExplainRequest\x12!\n" +
 	"\ffrom_cluster\x18\x01 \x01(\tR\vfromCluster\x12\x1b\n" +
 	"\tfrom_zone\x18\x02 \x01(\tR\bfromZone\x12\x18\n" +
 	"\aservice\x18\x03 \x01(\tR\aservice\x12\x12\n" +
 	"\x04port\x18\x04 \x01(\rR\x04port\x12\x16\n" +
 	"\x06subset\x18\x05 \x01(\tR\x06subset\x12%\n" +
-	"\x0efrom_namespace\x18\x06 \x01(\tR\rfromNamespace\"\xf4\x01\n" +
+	"\x0efrom_namespace\x18\x06 \x01(\tR\rfromNamespace\x12\x16\n" +
+	"\x06caller\x18\a \x01(\tR\x06caller\x12\x16\n" +
+	"\x06method\x18\b \x01(\tR\x06method\x12\x12\n" +
+	"\x04path\x18\t \x01(\tR\x04path\x12\x18\n" +
+	"\aheaders\x18\n" +
+	" \x03(\tR\aheaders\"\xa4\x02\n" +
 	"\x0fExplainResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x12\n" +
@@ -5259,11 +5866,39 @@ const file_periplus_v1_admin_proto_rawDesc = "" +
 	"\x04from\x18\x04 \x01(\tR\x04from\x123\n" +
 	"\x06levels\x18\x05 \x03(\v2\x1b.periplus.v1.ExplainedLevelR\x06levels\x128\n" +
 	"\adropped\x18\x06 \x03(\v2\x1e.periplus.v1.ExplainedEndpointR\adropped\x12\x14\n" +
-	"\x05rules\x18\a \x03(\tR\x05rules\"\x80\x01\n" +
+	"\x05rules\x18\a \x03(\tR\x05rules\x12.\n" +
+	"\ajourney\x18\b \x01(\v2\x14.periplus.v1.JourneyR\ajourney\"\x80\x02\n" +
+	"\aJourney\x12\x16\n" +
+	"\x06caller\x18\x01 \x01(\tR\x06caller\x12\x1a\n" +
+	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x18\n" +
+	"\arequest\x18\x03 \x01(\tR\arequest\x12.\n" +
+	"\x05steps\x18\x04 \x03(\v2\x18.periplus.v1.JourneyStepR\x05steps\x12+\n" +
+	"\x04legs\x18\x05 \x03(\v2\x17.periplus.v1.JourneyLegR\x04legs\x120\n" +
+	"\boutcomes\x18\x06 \x03(\v2\x14.periplus.v1.OutcomeR\boutcomes\x12\x18\n" +
+	"\averdict\x18\a \x01(\tR\averdict\"Q\n" +
+	"\vJourneyStep\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"\xed\x01\n" +
+	"\n" +
+	"JourneyLeg\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
+	"\x04port\x18\x02 \x01(\rR\x04port\x12\x16\n" +
+	"\x06subset\x18\x03 \x01(\tR\x06subset\x12\x14\n" +
+	"\x05share\x18\x04 \x01(\x01R\x05share\x123\n" +
+	"\x06levels\x18\x05 \x03(\v2\x1b.periplus.v1.ExplainedLevelR\x06levels\x128\n" +
+	"\adropped\x18\x06 \x03(\v2\x1e.periplus.v1.ExplainedEndpointR\adropped\x12\x14\n" +
+	"\x05rules\x18\a \x03(\tR\x05rules\"\x7f\n" +
+	"\aOutcome\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06status\x18\x02 \x01(\rR\x06status\x12\x14\n" +
+	"\x05share\x18\x03 \x01(\x01R\x05share\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1a\n" +
+	"\brevision\x18\x05 \x01(\x04R\brevision\"\x80\x01\n" +
 	"\x0eExplainedLevel\x12\x1a\n" +
 	"\bpriority\x18\x01 \x01(\rR\bpriority\x12\x14\n" +
 	"\x05share\x18\x02 \x01(\x01R\x05share\x12<\n" +
-	"\tendpoints\x18\x03 \x03(\v2\x1e.periplus.v1.ExplainedEndpointR\tendpoints\"\xa0\x02\n" +
+	"\tendpoints\x18\x03 \x03(\v2\x1e.periplus.v1.ExplainedEndpointR\tendpoints\"\xff\x02\n" +
 	"\x11ExplainedEndpoint\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x18\n" +
@@ -5274,7 +5909,12 @@ const file_periplus_v1_admin_proto_rawDesc = "" +
 	"\x05share\x18\a \x01(\x01R\x05share\x12\x16\n" +
 	"\x06reason\x18\b \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"stands_for\x18\t \x01(\rR\tstandsFor\"\x14\n" +
+	"stands_for\x18\t \x01(\rR\tstandsFor\x12\x16\n" +
+	"\x06answer\x18\n" +
+	" \x01(\tR\x06answer\x12\x1a\n" +
+	"\bcapacity\x18\v \x01(\x01R\bcapacity\x12\x12\n" +
+	"\x04used\x18\f \x01(\x01R\x04used\x12\x15\n" +
+	"\x06p50_ms\x18\r \x01(\x01R\x05p50Ms\"\x14\n" +
 	"\x12ListMembersRequest\"F\n" +
 	"\x13ListMembersResponse\x12/\n" +
 	"\x05items\x18\x01 \x03(\v2\x19.periplus.v1.MemberStatusR\x05items\"\xd4\x01\n" +
@@ -5369,7 +6009,7 @@ const file_periplus_v1_admin_proto_rawDesc = "" +
 	"\acommand\x18\x11 \x01(\tR\acommand\"9\n" +
 	"\vRegionShare\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\x01R\x04part\"\xc8\x02\n" +
+	"\x04part\x18\x02 \x01(\x01R\x04part\"\xe4\x02\n" +
 	"\fRegionStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x14\n" +
@@ -5383,7 +6023,8 @@ const file_periplus_v1_admin_proto_rawDesc = "" +
 	"\tendpoints\x18\n" +
 	" \x01(\rR\tendpoints\x12\x15\n" +
 	"\x06age_ms\x18\v \x01(\x03R\x05ageMs\x12\x1a\n" +
-	"\bclusters\x18\f \x03(\tR\bclusters\"\x8e\x01\n" +
+	"\bclusters\x18\f \x03(\tR\bclusters\x12\x1a\n" +
+	"\bcapacity\x18\r \x01(\x01R\bcapacity\"\x8e\x01\n" +
 	"\n" +
 	"RegionFlow\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
@@ -5474,7 +6115,16 @@ const file_periplus_v1_admin_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06policy\x18\x04 \x01(\tR\x06policy\x12\x16\n" +
 	"\x06caller\x18\x05 \x01(\tR\x06caller\x12.\n" +
-	"\x13requests_per_second\x18\x06 \x01(\x01R\x11requestsPerSecond2\xd6\x03\n" +
+	"\x13requests_per_second\x18\x06 \x01(\x01R\x11requestsPerSecond\"Z\n" +
+	"\x10ListLinksRequest\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x17\n" +
+	"\afrom_ms\x18\x02 \x01(\x03R\x06fromMs\x12\x13\n" +
+	"\x05to_ms\x18\x03 \x01(\x03R\x04toMs\"<\n" +
+	"\x11ListLinksResponse\x12'\n" +
+	"\x05items\x18\x01 \x03(\v2\x11.periplus.v1.LinkR\x05items\",\n" +
+	"\x04Link\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
+	"\x03url\x18\x02 \x01(\tR\x03url2\xd6\x03\n" +
 	"\x0eClusterService\x12\\\n" +
 	"\x0fRegisterCluster\x12#.periplus.v1.RegisterClusterRequest\x1a$.periplus.v1.RegisterClusterResponse\x12X\n" +
 	"\fListClusters\x12 .periplus.v1.ListClustersRequest\x1a!.periplus.v1.ListClustersResponse\"\x03\x90\x02\x01\x12\\\n" +
@@ -5505,10 +6155,11 @@ const file_periplus_v1_admin_proto_rawDesc = "" +
 	"\x0eHistoryService\x12R\n" +
 	"\n" +
 	"ListEvents\x12\x1e.periplus.v1.ListEventsRequest\x1a\x1f.periplus.v1.ListEventsResponse\"\x03\x90\x02\x01\x12O\n" +
-	"\tGetSeries\x12\x1d.periplus.v1.GetSeriesRequest\x1a\x1e.periplus.v1.GetSeriesResponse\"\x03\x90\x02\x012\xa1\x02\n" +
+	"\tGetSeries\x12\x1d.periplus.v1.GetSeriesRequest\x1a\x1e.periplus.v1.GetSeriesResponse\"\x03\x90\x02\x012\xf2\x02\n" +
 	"\x0eTrafficService\x12d\n" +
 	"\x10ListServiceLoads\x12$.periplus.v1.ListServiceLoadsRequest\x1a%.periplus.v1.ListServiceLoadsResponse\"\x03\x90\x02\x01\x12O\n" +
-	"\tListCalls\x12\x1d.periplus.v1.ListCallsRequest\x1a\x1e.periplus.v1.ListCallsResponse\"\x03\x90\x02\x01\x12X\n" +
+	"\tListCalls\x12\x1d.periplus.v1.ListCallsRequest\x1a\x1e.periplus.v1.ListCallsResponse\"\x03\x90\x02\x01\x12O\n" +
+	"\tListLinks\x12\x1d.periplus.v1.ListLinksRequest\x1a\x1e.periplus.v1.ListLinksResponse\"\x03\x90\x02\x01\x12X\n" +
 	"\fListRefusals\x12 .periplus.v1.ListRefusalsRequest\x1a!.periplus.v1.ListRefusalsResponse\"\x03\x90\x02\x01B>Z<github.com/periplus-mesh/periplus/api/periplus/v1;periplusv1b\x06proto3"
 
 var (
@@ -5523,7 +6174,7 @@ func file_periplus_v1_admin_proto_rawDescGZIP() []byte {
 	return file_periplus_v1_admin_proto_rawDescData
 }
 
-var file_periplus_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_periplus_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
 var file_periplus_v1_admin_proto_goTypes = []any{
 	(*RegisterClusterRequest)(nil),   // 0: periplus.v1.RegisterClusterRequest
 	(*RegisterClusterResponse)(nil),  // 1: periplus.v1.RegisterClusterResponse
@@ -5560,159 +6211,177 @@ var file_periplus_v1_admin_proto_goTypes = []any{
 	(*ServiceInCluster)(nil),         // 32: periplus.v1.ServiceInCluster
 	(*ExplainRequest)(nil),           // 33: periplus.v1.ExplainRequest
 	(*ExplainResponse)(nil),          // 34: periplus.v1.ExplainResponse
-	(*ExplainedLevel)(nil),           // 35: periplus.v1.ExplainedLevel
-	(*ExplainedEndpoint)(nil),        // 36: periplus.v1.ExplainedEndpoint
-	(*ListMembersRequest)(nil),       // 37: periplus.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),      // 38: periplus.v1.ListMembersResponse
-	(*MemberStatus)(nil),             // 39: periplus.v1.MemberStatus
-	(*AddMemberRequest)(nil),         // 40: periplus.v1.AddMemberRequest
-	(*AddMemberResponse)(nil),        // 41: periplus.v1.AddMemberResponse
-	(*RemoveMemberRequest)(nil),      // 42: periplus.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),     // 43: periplus.v1.RemoveMemberResponse
-	(*TrustStatusRequest)(nil),       // 44: periplus.v1.TrustStatusRequest
-	(*TrustStatusResponse)(nil),      // 45: periplus.v1.TrustStatusResponse
-	(*TrustDomainStatus)(nil),        // 46: periplus.v1.TrustDomainStatus
-	(*TrustPeerStatus)(nil),          // 47: periplus.v1.TrustPeerStatus
-	(*ListProxiesRequest)(nil),       // 48: periplus.v1.ListProxiesRequest
-	(*ListProxiesResponse)(nil),      // 49: periplus.v1.ListProxiesResponse
-	(*ProxyStatus)(nil),              // 50: periplus.v1.ProxyStatus
-	(*GetStatusRequest)(nil),         // 51: periplus.v1.GetStatusRequest
-	(*MeshStatus)(nil),               // 52: periplus.v1.MeshStatus
-	(*Trouble)(nil),                  // 53: periplus.v1.Trouble
-	(*RegionShare)(nil),              // 54: periplus.v1.RegionShare
-	(*RegionStatus)(nil),             // 55: periplus.v1.RegionStatus
-	(*RegionFlow)(nil),               // 56: periplus.v1.RegionFlow
-	(*Event)(nil),                    // 57: periplus.v1.Event
-	(*ListEventsRequest)(nil),        // 58: periplus.v1.ListEventsRequest
-	(*ListEventsResponse)(nil),       // 59: periplus.v1.ListEventsResponse
-	(*GetSeriesRequest)(nil),         // 60: periplus.v1.GetSeriesRequest
-	(*GetSeriesResponse)(nil),        // 61: periplus.v1.GetSeriesResponse
-	(*RegionSeries)(nil),             // 62: periplus.v1.RegionSeries
-	(*ReasonSeries)(nil),             // 63: periplus.v1.ReasonSeries
-	(*PairSeries)(nil),               // 64: periplus.v1.PairSeries
-	(*ListServiceLoadsRequest)(nil),  // 65: periplus.v1.ListServiceLoadsRequest
-	(*ListServiceLoadsResponse)(nil), // 66: periplus.v1.ListServiceLoadsResponse
-	(*ServiceLoad)(nil),              // 67: periplus.v1.ServiceLoad
-	(*ListCallsRequest)(nil),         // 68: periplus.v1.ListCallsRequest
-	(*ListCallsResponse)(nil),        // 69: periplus.v1.ListCallsResponse
-	(*Call)(nil),                     // 70: periplus.v1.Call
-	(*ListRefusalsRequest)(nil),      // 71: periplus.v1.ListRefusalsRequest
-	(*ListRefusalsResponse)(nil),     // 72: periplus.v1.ListRefusalsResponse
-	(*RefusedCalls)(nil),             // 73: periplus.v1.RefusedCalls
-	(*Cluster)(nil),                  // 74: periplus.v1.Cluster
-	(*Problem)(nil),                  // 75: periplus.v1.Problem
-	(ClusterState)(0),                // 76: periplus.v1.ClusterState
-	(*Policy)(nil),                   // 77: periplus.v1.Policy
-	(*PolicyRevision)(nil),           // 78: periplus.v1.PolicyRevision
-	(*ServiceName)(nil),              // 79: periplus.v1.ServiceName
-	(*Locality)(nil),                 // 80: periplus.v1.Locality
-	(Health)(0),                      // 81: periplus.v1.Health
-	(*ProxyState)(nil),               // 82: periplus.v1.ProxyState
+	(*Journey)(nil),                  // 35: periplus.v1.Journey
+	(*JourneyStep)(nil),              // 36: periplus.v1.JourneyStep
+	(*JourneyLeg)(nil),               // 37: periplus.v1.JourneyLeg
+	(*Outcome)(nil),                  // 38: periplus.v1.Outcome
+	(*ExplainedLevel)(nil),           // 39: periplus.v1.ExplainedLevel
+	(*ExplainedEndpoint)(nil),        // 40: periplus.v1.ExplainedEndpoint
+	(*ListMembersRequest)(nil),       // 41: periplus.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),      // 42: periplus.v1.ListMembersResponse
+	(*MemberStatus)(nil),             // 43: periplus.v1.MemberStatus
+	(*AddMemberRequest)(nil),         // 44: periplus.v1.AddMemberRequest
+	(*AddMemberResponse)(nil),        // 45: periplus.v1.AddMemberResponse
+	(*RemoveMemberRequest)(nil),      // 46: periplus.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),     // 47: periplus.v1.RemoveMemberResponse
+	(*TrustStatusRequest)(nil),       // 48: periplus.v1.TrustStatusRequest
+	(*TrustStatusResponse)(nil),      // 49: periplus.v1.TrustStatusResponse
+	(*TrustDomainStatus)(nil),        // 50: periplus.v1.TrustDomainStatus
+	(*TrustPeerStatus)(nil),          // 51: periplus.v1.TrustPeerStatus
+	(*ListProxiesRequest)(nil),       // 52: periplus.v1.ListProxiesRequest
+	(*ListProxiesResponse)(nil),      // 53: periplus.v1.ListProxiesResponse
+	(*ProxyStatus)(nil),              // 54: periplus.v1.ProxyStatus
+	(*GetStatusRequest)(nil),         // 55: periplus.v1.GetStatusRequest
+	(*MeshStatus)(nil),               // 56: periplus.v1.MeshStatus
+	(*Trouble)(nil),                  // 57: periplus.v1.Trouble
+	(*RegionShare)(nil),              // 58: periplus.v1.RegionShare
+	(*RegionStatus)(nil),             // 59: periplus.v1.RegionStatus
+	(*RegionFlow)(nil),               // 60: periplus.v1.RegionFlow
+	(*Event)(nil),                    // 61: periplus.v1.Event
+	(*ListEventsRequest)(nil),        // 62: periplus.v1.ListEventsRequest
+	(*ListEventsResponse)(nil),       // 63: periplus.v1.ListEventsResponse
+	(*GetSeriesRequest)(nil),         // 64: periplus.v1.GetSeriesRequest
+	(*GetSeriesResponse)(nil),        // 65: periplus.v1.GetSeriesResponse
+	(*RegionSeries)(nil),             // 66: periplus.v1.RegionSeries
+	(*ReasonSeries)(nil),             // 67: periplus.v1.ReasonSeries
+	(*PairSeries)(nil),               // 68: periplus.v1.PairSeries
+	(*ListServiceLoadsRequest)(nil),  // 69: periplus.v1.ListServiceLoadsRequest
+	(*ListServiceLoadsResponse)(nil), // 70: periplus.v1.ListServiceLoadsResponse
+	(*ServiceLoad)(nil),              // 71: periplus.v1.ServiceLoad
+	(*ListCallsRequest)(nil),         // 72: periplus.v1.ListCallsRequest
+	(*ListCallsResponse)(nil),        // 73: periplus.v1.ListCallsResponse
+	(*Call)(nil),                     // 74: periplus.v1.Call
+	(*ListRefusalsRequest)(nil),      // 75: periplus.v1.ListRefusalsRequest
+	(*ListRefusalsResponse)(nil),     // 76: periplus.v1.ListRefusalsResponse
+	(*RefusedCalls)(nil),             // 77: periplus.v1.RefusedCalls
+	(*ListLinksRequest)(nil),         // 78: periplus.v1.ListLinksRequest
+	(*ListLinksResponse)(nil),        // 79: periplus.v1.ListLinksResponse
+	(*Link)(nil),                     // 80: periplus.v1.Link
+	(*Cluster)(nil),                  // 81: periplus.v1.Cluster
+	(*Problem)(nil),                  // 82: periplus.v1.Problem
+	(ClusterState)(0),                // 83: periplus.v1.ClusterState
+	(*Impact)(nil),                   // 84: periplus.v1.Impact
+	(*Policy)(nil),                   // 85: periplus.v1.Policy
+	(*PolicyRevision)(nil),           // 86: periplus.v1.PolicyRevision
+	(*ServiceName)(nil),              // 87: periplus.v1.ServiceName
+	(*Locality)(nil),                 // 88: periplus.v1.Locality
+	(Health)(0),                      // 89: periplus.v1.Health
+	(*ProxyState)(nil),               // 90: periplus.v1.ProxyState
 }
 var file_periplus_v1_admin_proto_depIdxs = []int32{
-	74, // 0: periplus.v1.RegisterClusterRequest.cluster:type_name -> periplus.v1.Cluster
-	74, // 1: periplus.v1.RegisterClusterResponse.cluster:type_name -> periplus.v1.Cluster
+	81, // 0: periplus.v1.RegisterClusterRequest.cluster:type_name -> periplus.v1.Cluster
+	81, // 1: periplus.v1.RegisterClusterResponse.cluster:type_name -> periplus.v1.Cluster
 	6,  // 2: periplus.v1.ListClustersResponse.items:type_name -> periplus.v1.ClusterStatus
-	74, // 3: periplus.v1.ClusterStatus.cluster:type_name -> periplus.v1.Cluster
-	75, // 4: periplus.v1.ClusterStatus.problems:type_name -> periplus.v1.Problem
-	76, // 5: periplus.v1.SetClusterStateRequest.state:type_name -> periplus.v1.ClusterState
-	74, // 6: periplus.v1.SetClusterStateResponse.cluster:type_name -> periplus.v1.Cluster
-	74, // 7: periplus.v1.RotateClusterResponse.cluster:type_name -> periplus.v1.Cluster
+	81, // 3: periplus.v1.ClusterStatus.cluster:type_name -> periplus.v1.Cluster
+	82, // 4: periplus.v1.ClusterStatus.problems:type_name -> periplus.v1.Problem
+	83, // 5: periplus.v1.SetClusterStateRequest.state:type_name -> periplus.v1.ClusterState
+	81, // 6: periplus.v1.SetClusterStateResponse.cluster:type_name -> periplus.v1.Cluster
+	81, // 7: periplus.v1.RotateClusterResponse.cluster:type_name -> periplus.v1.Cluster
 	18, // 8: periplus.v1.ApplyPolicyResponse.items:type_name -> periplus.v1.AppliedPolicy
 	17, // 9: periplus.v1.ApplyPolicyResponse.warnings:type_name -> periplus.v1.Finding
-	17, // 10: periplus.v1.AnalyzePoliciesResponse.findings:type_name -> periplus.v1.Finding
-	77, // 11: periplus.v1.GetPoliciesResponse.items:type_name -> periplus.v1.Policy
-	78, // 12: periplus.v1.PolicyHistoryResponse.items:type_name -> periplus.v1.PolicyRevision
-	27, // 13: periplus.v1.OverviewResponse.regions:type_name -> periplus.v1.RegionOverview
-	6,  // 14: periplus.v1.OverviewResponse.clusters:type_name -> periplus.v1.ClusterStatus
-	28, // 15: periplus.v1.OverviewResponse.traffic:type_name -> periplus.v1.TrafficCell
-	31, // 16: periplus.v1.OverviewResponse.services:type_name -> periplus.v1.ServiceStatus
-	39, // 17: periplus.v1.OverviewResponse.members:type_name -> periplus.v1.MemberStatus
-	79, // 18: periplus.v1.TrafficCell.service:type_name -> periplus.v1.ServiceName
-	31, // 19: periplus.v1.ListServicesResponse.items:type_name -> periplus.v1.ServiceStatus
-	79, // 20: periplus.v1.ServiceStatus.name:type_name -> periplus.v1.ServiceName
-	32, // 21: periplus.v1.ServiceStatus.clusters:type_name -> periplus.v1.ServiceInCluster
-	35, // 22: periplus.v1.ExplainResponse.levels:type_name -> periplus.v1.ExplainedLevel
-	36, // 23: periplus.v1.ExplainResponse.dropped:type_name -> periplus.v1.ExplainedEndpoint
-	36, // 24: periplus.v1.ExplainedLevel.endpoints:type_name -> periplus.v1.ExplainedEndpoint
-	80, // 25: periplus.v1.ExplainedEndpoint.locality:type_name -> periplus.v1.Locality
-	81, // 26: periplus.v1.ExplainedEndpoint.health:type_name -> periplus.v1.Health
-	39, // 27: periplus.v1.ListMembersResponse.items:type_name -> periplus.v1.MemberStatus
-	46, // 28: periplus.v1.TrustStatusResponse.items:type_name -> periplus.v1.TrustDomainStatus
-	47, // 29: periplus.v1.TrustDomainStatus.peers:type_name -> periplus.v1.TrustPeerStatus
-	50, // 30: periplus.v1.ListProxiesResponse.items:type_name -> periplus.v1.ProxyStatus
-	82, // 31: periplus.v1.ProxyStatus.state:type_name -> periplus.v1.ProxyState
-	53, // 32: periplus.v1.MeshStatus.troubles:type_name -> periplus.v1.Trouble
-	55, // 33: periplus.v1.MeshStatus.regions:type_name -> periplus.v1.RegionStatus
-	56, // 34: periplus.v1.MeshStatus.flows:type_name -> periplus.v1.RegionFlow
-	53, // 35: periplus.v1.MeshStatus.passed:type_name -> periplus.v1.Trouble
-	54, // 36: periplus.v1.Trouble.served_by:type_name -> periplus.v1.RegionShare
-	57, // 37: periplus.v1.Trouble.before:type_name -> periplus.v1.Event
-	57, // 38: periplus.v1.ListEventsResponse.items:type_name -> periplus.v1.Event
-	62, // 39: periplus.v1.GetSeriesResponse.regions:type_name -> periplus.v1.RegionSeries
-	64, // 40: periplus.v1.GetSeriesResponse.pairs:type_name -> periplus.v1.PairSeries
-	63, // 41: periplus.v1.RegionSeries.errors:type_name -> periplus.v1.ReasonSeries
-	67, // 42: periplus.v1.ListServiceLoadsResponse.items:type_name -> periplus.v1.ServiceLoad
-	55, // 43: periplus.v1.ServiceLoad.regions:type_name -> periplus.v1.RegionStatus
-	70, // 44: periplus.v1.ListCallsResponse.items:type_name -> periplus.v1.Call
-	73, // 45: periplus.v1.ListRefusalsResponse.items:type_name -> periplus.v1.RefusedCalls
-	0,  // 46: periplus.v1.ClusterService.RegisterCluster:input_type -> periplus.v1.RegisterClusterRequest
-	4,  // 47: periplus.v1.ClusterService.ListClusters:input_type -> periplus.v1.ListClustersRequest
-	7,  // 48: periplus.v1.ClusterService.SetClusterState:input_type -> periplus.v1.SetClusterStateRequest
-	9,  // 49: periplus.v1.ClusterService.RotateCluster:input_type -> periplus.v1.RotateClusterRequest
-	11, // 50: periplus.v1.ClusterService.RemoveCluster:input_type -> periplus.v1.RemoveClusterRequest
-	2,  // 51: periplus.v1.JoinTokenService.CreateJoinToken:input_type -> periplus.v1.CreateJoinTokenRequest
-	13, // 52: periplus.v1.PolicyService.ApplyPolicy:input_type -> periplus.v1.ApplyPolicyRequest
-	19, // 53: periplus.v1.PolicyService.GetPolicies:input_type -> periplus.v1.GetPoliciesRequest
-	21, // 54: periplus.v1.PolicyService.DeletePolicy:input_type -> periplus.v1.DeletePolicyRequest
-	23, // 55: periplus.v1.PolicyService.PolicyHistory:input_type -> periplus.v1.PolicyHistoryRequest
-	15, // 56: periplus.v1.AnalysisService.AnalyzePolicies:input_type -> periplus.v1.AnalyzePoliciesRequest
-	25, // 57: periplus.v1.MeshService.Overview:input_type -> periplus.v1.OverviewRequest
-	29, // 58: periplus.v1.MeshService.ListServices:input_type -> periplus.v1.ListServicesRequest
-	33, // 59: periplus.v1.MeshService.Explain:input_type -> periplus.v1.ExplainRequest
-	37, // 60: periplus.v1.MeshService.ListMembers:input_type -> periplus.v1.ListMembersRequest
-	40, // 61: periplus.v1.MeshService.AddMember:input_type -> periplus.v1.AddMemberRequest
-	42, // 62: periplus.v1.MeshService.RemoveMember:input_type -> periplus.v1.RemoveMemberRequest
-	44, // 63: periplus.v1.MeshService.TrustStatus:input_type -> periplus.v1.TrustStatusRequest
-	48, // 64: periplus.v1.MeshService.ListProxies:input_type -> periplus.v1.ListProxiesRequest
-	51, // 65: periplus.v1.StatusService.GetStatus:input_type -> periplus.v1.GetStatusRequest
-	51, // 66: periplus.v1.StatusService.WatchStatus:input_type -> periplus.v1.GetStatusRequest
-	58, // 67: periplus.v1.HistoryService.ListEvents:input_type -> periplus.v1.ListEventsRequest
-	60, // 68: periplus.v1.HistoryService.GetSeries:input_type -> periplus.v1.GetSeriesRequest
-	65, // 69: periplus.v1.TrafficService.ListServiceLoads:input_type -> periplus.v1.ListServiceLoadsRequest
-	68, // 70: periplus.v1.TrafficService.ListCalls:input_type -> periplus.v1.ListCallsRequest
-	71, // 71: periplus.v1.TrafficService.ListRefusals:input_type -> periplus.v1.ListRefusalsRequest
-	1,  // 72: periplus.v1.ClusterService.RegisterCluster:output_type -> periplus.v1.RegisterClusterResponse
-	5,  // 73: periplus.v1.ClusterService.ListClusters:output_type -> periplus.v1.ListClustersResponse
-	8,  // 74: periplus.v1.ClusterService.SetClusterState:output_type -> periplus.v1.SetClusterStateResponse
-	10, // 75: periplus.v1.ClusterService.RotateCluster:output_type -> periplus.v1.RotateClusterResponse
-	12, // 76: periplus.v1.ClusterService.RemoveCluster:output_type -> periplus.v1.RemoveClusterResponse
-	3,  // 77: periplus.v1.JoinTokenService.CreateJoinToken:output_type -> periplus.v1.CreateJoinTokenResponse
-	14, // 78: periplus.v1.PolicyService.ApplyPolicy:output_type -> periplus.v1.ApplyPolicyResponse
-	20, // 79: periplus.v1.PolicyService.GetPolicies:output_type -> periplus.v1.GetPoliciesResponse
-	22, // 80: periplus.v1.PolicyService.DeletePolicy:output_type -> periplus.v1.DeletePolicyResponse
-	24, // 81: periplus.v1.PolicyService.PolicyHistory:output_type -> periplus.v1.PolicyHistoryResponse
-	16, // 82: periplus.v1.AnalysisService.AnalyzePolicies:output_type -> periplus.v1.AnalyzePoliciesResponse
-	26, // 83: periplus.v1.MeshService.Overview:output_type -> periplus.v1.OverviewResponse
-	30, // 84: periplus.v1.MeshService.ListServices:output_type -> periplus.v1.ListServicesResponse
-	34, // 85: periplus.v1.MeshService.Explain:output_type -> periplus.v1.ExplainResponse
-	38, // 86: periplus.v1.MeshService.ListMembers:output_type -> periplus.v1.ListMembersResponse
-	41, // 87: periplus.v1.MeshService.AddMember:output_type -> periplus.v1.AddMemberResponse
-	43, // 88: periplus.v1.MeshService.RemoveMember:output_type -> periplus.v1.RemoveMemberResponse
-	45, // 89: periplus.v1.MeshService.TrustStatus:output_type -> periplus.v1.TrustStatusResponse
-	49, // 90: periplus.v1.MeshService.ListProxies:output_type -> periplus.v1.ListProxiesResponse
-	52, // 91: periplus.v1.StatusService.GetStatus:output_type -> periplus.v1.MeshStatus
-	52, // 92: periplus.v1.StatusService.WatchStatus:output_type -> periplus.v1.MeshStatus
-	59, // 93: periplus.v1.HistoryService.ListEvents:output_type -> periplus.v1.ListEventsResponse
-	61, // 94: periplus.v1.HistoryService.GetSeries:output_type -> periplus.v1.GetSeriesResponse
-	66, // 95: periplus.v1.TrafficService.ListServiceLoads:output_type -> periplus.v1.ListServiceLoadsResponse
-	69, // 96: periplus.v1.TrafficService.ListCalls:output_type -> periplus.v1.ListCallsResponse
-	72, // 97: periplus.v1.TrafficService.ListRefusals:output_type -> periplus.v1.ListRefusalsResponse
-	72, // [72:98] is the sub-list for method output_type
-	46, // [46:72] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	84, // 10: periplus.v1.ApplyPolicyResponse.impact:type_name -> periplus.v1.Impact
+	17, // 11: periplus.v1.AnalyzePoliciesResponse.findings:type_name -> periplus.v1.Finding
+	85, // 12: periplus.v1.GetPoliciesResponse.items:type_name -> periplus.v1.Policy
+	86, // 13: periplus.v1.PolicyHistoryResponse.items:type_name -> periplus.v1.PolicyRevision
+	27, // 14: periplus.v1.OverviewResponse.regions:type_name -> periplus.v1.RegionOverview
+	6,  // 15: periplus.v1.OverviewResponse.clusters:type_name -> periplus.v1.ClusterStatus
+	28, // 16: periplus.v1.OverviewResponse.traffic:type_name -> periplus.v1.TrafficCell
+	31, // 17: periplus.v1.OverviewResponse.services:type_name -> periplus.v1.ServiceStatus
+	43, // 18: periplus.v1.OverviewResponse.members:type_name -> periplus.v1.MemberStatus
+	87, // 19: periplus.v1.TrafficCell.service:type_name -> periplus.v1.ServiceName
+	31, // 20: periplus.v1.ListServicesResponse.items:type_name -> periplus.v1.ServiceStatus
+	87, // 21: periplus.v1.ServiceStatus.name:type_name -> periplus.v1.ServiceName
+	32, // 22: periplus.v1.ServiceStatus.clusters:type_name -> periplus.v1.ServiceInCluster
+	39, // 23: periplus.v1.ExplainResponse.levels:type_name -> periplus.v1.ExplainedLevel
+	40, // 24: periplus.v1.ExplainResponse.dropped:type_name -> periplus.v1.ExplainedEndpoint
+	35, // 25: periplus.v1.ExplainResponse.journey:type_name -> periplus.v1.Journey
+	36, // 26: periplus.v1.Journey.steps:type_name -> periplus.v1.JourneyStep
+	37, // 27: periplus.v1.Journey.legs:type_name -> periplus.v1.JourneyLeg
+	38, // 28: periplus.v1.Journey.outcomes:type_name -> periplus.v1.Outcome
+	39, // 29: periplus.v1.JourneyLeg.levels:type_name -> periplus.v1.ExplainedLevel
+	40, // 30: periplus.v1.JourneyLeg.dropped:type_name -> periplus.v1.ExplainedEndpoint
+	40, // 31: periplus.v1.ExplainedLevel.endpoints:type_name -> periplus.v1.ExplainedEndpoint
+	88, // 32: periplus.v1.ExplainedEndpoint.locality:type_name -> periplus.v1.Locality
+	89, // 33: periplus.v1.ExplainedEndpoint.health:type_name -> periplus.v1.Health
+	43, // 34: periplus.v1.ListMembersResponse.items:type_name -> periplus.v1.MemberStatus
+	50, // 35: periplus.v1.TrustStatusResponse.items:type_name -> periplus.v1.TrustDomainStatus
+	51, // 36: periplus.v1.TrustDomainStatus.peers:type_name -> periplus.v1.TrustPeerStatus
+	54, // 37: periplus.v1.ListProxiesResponse.items:type_name -> periplus.v1.ProxyStatus
+	90, // 38: periplus.v1.ProxyStatus.state:type_name -> periplus.v1.ProxyState
+	57, // 39: periplus.v1.MeshStatus.troubles:type_name -> periplus.v1.Trouble
+	59, // 40: periplus.v1.MeshStatus.regions:type_name -> periplus.v1.RegionStatus
+	60, // 41: periplus.v1.MeshStatus.flows:type_name -> periplus.v1.RegionFlow
+	57, // 42: periplus.v1.MeshStatus.passed:type_name -> periplus.v1.Trouble
+	58, // 43: periplus.v1.Trouble.served_by:type_name -> periplus.v1.RegionShare
+	61, // 44: periplus.v1.Trouble.before:type_name -> periplus.v1.Event
+	61, // 45: periplus.v1.ListEventsResponse.items:type_name -> periplus.v1.Event
+	66, // 46: periplus.v1.GetSeriesResponse.regions:type_name -> periplus.v1.RegionSeries
+	68, // 47: periplus.v1.GetSeriesResponse.pairs:type_name -> periplus.v1.PairSeries
+	67, // 48: periplus.v1.RegionSeries.errors:type_name -> periplus.v1.ReasonSeries
+	71, // 49: periplus.v1.ListServiceLoadsResponse.items:type_name -> periplus.v1.ServiceLoad
+	59, // 50: periplus.v1.ServiceLoad.regions:type_name -> periplus.v1.RegionStatus
+	74, // 51: periplus.v1.ListCallsResponse.items:type_name -> periplus.v1.Call
+	77, // 52: periplus.v1.ListRefusalsResponse.items:type_name -> periplus.v1.RefusedCalls
+	80, // 53: periplus.v1.ListLinksResponse.items:type_name -> periplus.v1.Link
+	0,  // 54: periplus.v1.ClusterService.RegisterCluster:input_type -> periplus.v1.RegisterClusterRequest
+	4,  // 55: periplus.v1.ClusterService.ListClusters:input_type -> periplus.v1.ListClustersRequest
+	7,  // 56: periplus.v1.ClusterService.SetClusterState:input_type -> periplus.v1.SetClusterStateRequest
+	9,  // 57: periplus.v1.ClusterService.RotateCluster:input_type -> periplus.v1.RotateClusterRequest
+	11, // 58: periplus.v1.ClusterService.RemoveCluster:input_type -> periplus.v1.RemoveClusterRequest
+	2,  // 59: periplus.v1.JoinTokenService.CreateJoinToken:input_type -> periplus.v1.CreateJoinTokenRequest
+	13, // 60: periplus.v1.PolicyService.ApplyPolicy:input_type -> periplus.v1.ApplyPolicyRequest
+	19, // 61: periplus.v1.PolicyService.GetPolicies:input_type -> periplus.v1.GetPoliciesRequest
+	21, // 62: periplus.v1.PolicyService.DeletePolicy:input_type -> periplus.v1.DeletePolicyRequest
+	23, // 63: periplus.v1.PolicyService.PolicyHistory:input_type -> periplus.v1.PolicyHistoryRequest
+	15, // 64: periplus.v1.AnalysisService.AnalyzePolicies:input_type -> periplus.v1.AnalyzePoliciesRequest
+	25, // 65: periplus.v1.MeshService.Overview:input_type -> periplus.v1.OverviewRequest
+	29, // 66: periplus.v1.MeshService.ListServices:input_type -> periplus.v1.ListServicesRequest
+	33, // 67: periplus.v1.MeshService.Explain:input_type -> periplus.v1.ExplainRequest
+	41, // 68: periplus.v1.MeshService.ListMembers:input_type -> periplus.v1.ListMembersRequest
+	44, // 69: periplus.v1.MeshService.AddMember:input_type -> periplus.v1.AddMemberRequest
+	46, // 70: periplus.v1.MeshService.RemoveMember:input_type -> periplus.v1.RemoveMemberRequest
+	48, // 71: periplus.v1.MeshService.TrustStatus:input_type -> periplus.v1.TrustStatusRequest
+	52, // 72: periplus.v1.MeshService.ListProxies:input_type -> periplus.v1.ListProxiesRequest
+	55, // 73: periplus.v1.StatusService.GetStatus:input_type -> periplus.v1.GetStatusRequest
+	55, // 74: periplus.v1.StatusService.WatchStatus:input_type -> periplus.v1.GetStatusRequest
+	62, // 75: periplus.v1.HistoryService.ListEvents:input_type -> periplus.v1.ListEventsRequest
+	64, // 76: periplus.v1.HistoryService.GetSeries:input_type -> periplus.v1.GetSeriesRequest
+	69, // 77: periplus.v1.TrafficService.ListServiceLoads:input_type -> periplus.v1.ListServiceLoadsRequest
+	72, // 78: periplus.v1.TrafficService.ListCalls:input_type -> periplus.v1.ListCallsRequest
+	78, // 79: periplus.v1.TrafficService.ListLinks:input_type -> periplus.v1.ListLinksRequest
+	75, // 80: periplus.v1.TrafficService.ListRefusals:input_type -> periplus.v1.ListRefusalsRequest
+	1,  // 81: periplus.v1.ClusterService.RegisterCluster:output_type -> periplus.v1.RegisterClusterResponse
+	5,  // 82: periplus.v1.ClusterService.ListClusters:output_type -> periplus.v1.ListClustersResponse
+	8,  // 83: periplus.v1.ClusterService.SetClusterState:output_type -> periplus.v1.SetClusterStateResponse
+	10, // 84: periplus.v1.ClusterService.RotateCluster:output_type -> periplus.v1.RotateClusterResponse
+	12, // 85: periplus.v1.ClusterService.RemoveCluster:output_type -> periplus.v1.RemoveClusterResponse
+	3,  // 86: periplus.v1.JoinTokenService.CreateJoinToken:output_type -> periplus.v1.CreateJoinTokenResponse
+	14, // 87: periplus.v1.PolicyService.ApplyPolicy:output_type -> periplus.v1.ApplyPolicyResponse
+	20, // 88: periplus.v1.PolicyService.GetPolicies:output_type -> periplus.v1.GetPoliciesResponse
+	22, // 89: periplus.v1.PolicyService.DeletePolicy:output_type -> periplus.v1.DeletePolicyResponse
+	24, // 90: periplus.v1.PolicyService.PolicyHistory:output_type -> periplus.v1.PolicyHistoryResponse
+	16, // 91: periplus.v1.AnalysisService.AnalyzePolicies:output_type -> periplus.v1.AnalyzePoliciesResponse
+	26, // 92: periplus.v1.MeshService.Overview:output_type -> periplus.v1.OverviewResponse
+	30, // 93: periplus.v1.MeshService.ListServices:output_type -> periplus.v1.ListServicesResponse
+	34, // 94: periplus.v1.MeshService.Explain:output_type -> periplus.v1.ExplainResponse
+	42, // 95: periplus.v1.MeshService.ListMembers:output_type -> periplus.v1.ListMembersResponse
+	45, // 96: periplus.v1.MeshService.AddMember:output_type -> periplus.v1.AddMemberResponse
+	47, // 97: periplus.v1.MeshService.RemoveMember:output_type -> periplus.v1.RemoveMemberResponse
+	49, // 98: periplus.v1.MeshService.TrustStatus:output_type -> periplus.v1.TrustStatusResponse
+	53, // 99: periplus.v1.MeshService.ListProxies:output_type -> periplus.v1.ListProxiesResponse
+	56, // 100: periplus.v1.StatusService.GetStatus:output_type -> periplus.v1.MeshStatus
+	56, // 101: periplus.v1.StatusService.WatchStatus:output_type -> periplus.v1.MeshStatus
+	63, // 102: periplus.v1.HistoryService.ListEvents:output_type -> periplus.v1.ListEventsResponse
+	65, // 103: periplus.v1.HistoryService.GetSeries:output_type -> periplus.v1.GetSeriesResponse
+	70, // 104: periplus.v1.TrafficService.ListServiceLoads:output_type -> periplus.v1.ListServiceLoadsResponse
+	73, // 105: periplus.v1.TrafficService.ListCalls:output_type -> periplus.v1.ListCallsResponse
+	79, // 106: periplus.v1.TrafficService.ListLinks:output_type -> periplus.v1.ListLinksResponse
+	76, // 107: periplus.v1.TrafficService.ListRefusals:output_type -> periplus.v1.ListRefusalsResponse
+	81, // [81:108] is the sub-list for method output_type
+	54, // [54:81] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_periplus_v1_admin_proto_init() }
@@ -5721,6 +6390,7 @@ func file_periplus_v1_admin_proto_init() {
 		return
 	}
 	file_periplus_v1_agent_proto_init()
+	file_periplus_v1_forecast_proto_init()
 	file_periplus_v1_mesh_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -5728,7 +6398,7 @@ func file_periplus_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_periplus_v1_admin_proto_rawDesc), len(file_periplus_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   74,
+			NumMessages:   81,
 			NumExtensions: 0,
 			NumServices:   8,
 		},

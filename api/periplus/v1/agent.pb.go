@@ -760,8 +760,10 @@ type LoadReport struct {
 	Refusals []*Refusal `protobuf:"bytes,10,rep,name=refusals,proto3" json:"refusals,omitempty"`
 	// When the credential of the agent ends, Unix time; 0: not told.
 	CredentialExpiresAtMs int64 `protobuf:"varint,11,opt,name=credential_expires_at_ms,json=credentialExpiresAtMs,proto3" json:"credential_expires_at_ms,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// What the proxies are, each kind once; ProxyState.workload points here.
+	Workloads     []*ProxyWorkload `protobuf:"bytes,12,rep,name=workloads,proto3" json:"workloads,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LoadReport) Reset() {
@@ -871,6 +873,85 @@ func (x *LoadReport) GetCredentialExpiresAtMs() int64 {
 	return 0
 }
 
+func (x *LoadReport) GetWorkloads() []*ProxyWorkload {
+	if x != nil {
+		return x.Workloads
+	}
+	return nil
+}
+
+// ProxyWorkload is all that the configuration of a proxy depends on, but for its address. With it a controller knows what the
+// proxy does with a request.
+type ProxyWorkload struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// SPIFFE ID of its certificate.
+	Identity string    `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
+	Network  string    `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"`
+	Locality *Locality `protobuf:"bytes,3,opt,name=locality,proto3" json:"locality,omitempty"`
+	// JSON of what it declares in node.metadata, without BIND.
+	Metadata      string `protobuf:"bytes,4,opt,name=metadata,proto3" json:"metadata,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ProxyWorkload) Reset() {
+	*x = ProxyWorkload{}
+	mi := &file_periplus_v1_agent_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ProxyWorkload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ProxyWorkload) ProtoMessage() {}
+
+func (x *ProxyWorkload) ProtoReflect() protoreflect.Message {
+	mi := &file_periplus_v1_agent_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ProxyWorkload.ProtoReflect.Descriptor instead.
+func (*ProxyWorkload) Descriptor() ([]byte, []int) {
+	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ProxyWorkload) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *ProxyWorkload) GetNetwork() string {
+	if x != nil {
+		return x.Network
+	}
+	return ""
+}
+
+func (x *ProxyWorkload) GetLocality() *Locality {
+	if x != nil {
+		return x.Locality
+	}
+	return nil
+}
+
+func (x *ProxyWorkload) GetMetadata() string {
+	if x != nil {
+		return x.Metadata
+	}
+	return ""
+}
+
 // Refusal counts requests that a sidecar answered in place of the service that was asked.
 type Refusal struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -889,7 +970,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_periplus_v1_agent_proto_msgTypes[12]
+	mi := &file_periplus_v1_agent_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -901,7 +982,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_agent_proto_msgTypes[12]
+	mi := &file_periplus_v1_agent_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -914,7 +995,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{12}
+	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Refusal) GetService() *ServiceName {
@@ -964,7 +1045,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_periplus_v1_agent_proto_msgTypes[13]
+	mi := &file_periplus_v1_agent_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1057,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_agent_proto_msgTypes[13]
+	mi := &file_periplus_v1_agent_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1070,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{13}
+	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Problem) GetSubject() string {
@@ -1021,7 +1102,7 @@ type FederationReport struct {
 
 func (x *FederationReport) Reset() {
 	*x = FederationReport{}
-	mi := &file_periplus_v1_agent_proto_msgTypes[14]
+	mi := &file_periplus_v1_agent_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1033,7 +1114,7 @@ func (x *FederationReport) String() string {
 func (*FederationReport) ProtoMessage() {}
 
 func (x *FederationReport) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_agent_proto_msgTypes[14]
+	mi := &file_periplus_v1_agent_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1046,7 +1127,7 @@ func (x *FederationReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FederationReport.ProtoReflect.Descriptor instead.
 func (*FederationReport) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{14}
+	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FederationReport) GetDoneAgeMs() int64 {
@@ -1090,7 +1171,7 @@ type HeldBundle struct {
 
 func (x *HeldBundle) Reset() {
 	*x = HeldBundle{}
-	mi := &file_periplus_v1_agent_proto_msgTypes[15]
+	mi := &file_periplus_v1_agent_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1183,7 @@ func (x *HeldBundle) String() string {
 func (*HeldBundle) ProtoMessage() {}
 
 func (x *HeldBundle) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_agent_proto_msgTypes[15]
+	mi := &file_periplus_v1_agent_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1196,7 @@ func (x *HeldBundle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldBundle.ProtoReflect.Descriptor instead.
 func (*HeldBundle) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{15}
+	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *HeldBundle) GetTrustDomain() string {
@@ -1182,14 +1263,17 @@ type LoadRow struct {
 	// says 5xx). Proxies that do not tell, such as Envoy, leave errors without a reason.
 	Reasons map[string]uint64 `protobuf:"bytes,9,rep,name=reasons,proto3" json:"reasons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Who called, as the proxy names its service: "storefront.shop"; "": it did not say.
-	Caller        string `protobuf:"bytes,10,opt,name=caller,proto3" json:"caller,omitempty"`
+	Caller string `protobuf:"bytes,10,opt,name=caller,proto3" json:"caller,omitempty"`
+	// Where the caller's routes led. Port 0: the agent does not tell.
+	Port          uint32 `protobuf:"varint,11,opt,name=port,proto3" json:"port,omitempty"`
+	Subset        string `protobuf:"bytes,12,opt,name=subset,proto3" json:"subset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LoadRow) Reset() {
 	*x = LoadRow{}
-	mi := &file_periplus_v1_agent_proto_msgTypes[16]
+	mi := &file_periplus_v1_agent_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1285,7 @@ func (x *LoadRow) String() string {
 func (*LoadRow) ProtoMessage() {}
 
 func (x *LoadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_agent_proto_msgTypes[16]
+	mi := &file_periplus_v1_agent_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1298,7 @@ func (x *LoadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadRow.ProtoReflect.Descriptor instead.
 func (*LoadRow) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{16}
+	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LoadRow) GetService() *ServiceName {
@@ -1287,6 +1371,20 @@ func (x *LoadRow) GetCaller() string {
 	return ""
 }
 
+func (x *LoadRow) GetPort() uint32 {
+	if x != nil {
+		return x.Port
+	}
+	return 0
+}
+
+func (x *LoadRow) GetSubset() string {
+	if x != nil {
+		return x.Subset
+	}
+	return ""
+}
+
 // ProxyState is one xDS stream of the cluster's agent.
 type ProxyState struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1300,14 +1398,18 @@ type ProxyState struct {
 	AckAgeMs int64  `protobuf:"varint,6,opt,name=ack_age_ms,json=ackAgeMs,proto3" json:"ack_age_ms,omitempty"`
 	Role     string `protobuf:"bytes,7,opt,name=role,proto3" json:"role,omitempty"`
 	// type -> what the proxy refuses and why, cut off at some 300 bytes; of types in ERROR.
-	Reasons       map[string]string `protobuf:"bytes,8,rep,name=reasons,proto3" json:"reasons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Reasons map[string]string `protobuf:"bytes,8,rep,name=reasons,proto3" json:"reasons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Its place in LoadReport.workloads, from 1; 0: not told.
+	Workload uint32 `protobuf:"varint,9,opt,name=workload,proto3" json:"workload,omitempty"`
+	// The IP address that its listeners are on.
+	Address       string `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProxyState) Reset() {
 	*x = ProxyState{}
-	mi := &file_periplus_v1_agent_proto_msgTypes[17]
+	mi := &file_periplus_v1_agent_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1319,7 +1421,7 @@ func (x *ProxyState) String() string {
 func (*ProxyState) ProtoMessage() {}
 
 func (x *ProxyState) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_agent_proto_msgTypes[17]
+	mi := &file_periplus_v1_agent_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1332,7 +1434,7 @@ func (x *ProxyState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProxyState.ProtoReflect.Descriptor instead.
 func (*ProxyState) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{17}
+	return file_periplus_v1_agent_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ProxyState) GetId() string {
@@ -1389,6 +1491,20 @@ func (x *ProxyState) GetReasons() map[string]string {
 		return x.Reasons
 	}
 	return nil
+}
+
+func (x *ProxyState) GetWorkload() uint32 {
+	if x != nil {
+		return x.Workload
+	}
+	return 0
+}
+
+func (x *ProxyState) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 var File_periplus_v1_agent_proto protoreflect.FileDescriptor
@@ -1449,7 +1565,7 @@ const file_periplus_v1_agent_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x126\n" +
 	"\n" +
 	"rejections\x18\x03 \x03(\v2\x16.periplus.v1.RejectionR\n" +
-	"rejections\"\xd6\x04\n" +
+	"rejections\"\x90\x05\n" +
 	"\n" +
 	"LoadReport\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
@@ -1465,10 +1581,16 @@ const file_periplus_v1_agent_proto_rawDesc = "" +
 	"\rproblem_count\x18\t \x01(\rR\fproblemCount\x120\n" +
 	"\brefusals\x18\n" +
 	" \x03(\v2\x14.periplus.v1.RefusalR\brefusals\x127\n" +
-	"\x18credential_expires_at_ms\x18\v \x01(\x03R\x15credentialExpiresAtMs\x1aB\n" +
+	"\x18credential_expires_at_ms\x18\v \x01(\x03R\x15credentialExpiresAtMs\x128\n" +
+	"\tworkloads\x18\f \x03(\v2\x1a.periplus.v1.ProxyWorkloadR\tworkloads\x1aB\n" +
 	"\x14BundleSequencesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xa1\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x94\x01\n" +
+	"\rProxyWorkload\x12\x1a\n" +
+	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x18\n" +
+	"\anetwork\x18\x02 \x01(\tR\anetwork\x121\n" +
+	"\blocality\x18\x03 \x01(\v2\x15.periplus.v1.LocalityR\blocality\x12\x1a\n" +
+	"\bmetadata\x18\x04 \x01(\tR\bmetadata\"\xa1\x01\n" +
 	"\aRefusal\x122\n" +
 	"\aservice\x18\x01 \x01(\v2\x18.periplus.v1.ServiceNameR\aservice\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x16\n" +
@@ -1490,7 +1612,7 @@ const file_periplus_v1_agent_proto_rawDesc = "" +
 	"\rexpires_at_ms\x18\x04 \x01(\x03R\vexpiresAtMs\x12\x17\n" +
 	"\aheld_ms\x18\x05 \x01(\x03R\x06heldMs\x12\x18\n" +
 	"\aproblem\x18\x06 \x01(\tR\aproblem\x12\x1a\n" +
-	"\bdelivery\x18\a \x01(\tR\bdelivery\"\xc9\x03\n" +
+	"\bdelivery\x18\a \x01(\tR\bdelivery\"\xf5\x03\n" +
 	"\aLoadRow\x122\n" +
 	"\aservice\x18\x01 \x01(\v2\x18.periplus.v1.ServiceNameR\aservice\x12#\n" +
 	"\rsource_region\x18\x02 \x01(\tR\fsourceRegion\x12\x1f\n" +
@@ -1503,10 +1625,12 @@ const file_periplus_v1_agent_proto_rawDesc = "" +
 	"\x0elatency_counts\x18\b \x03(\x04R\rlatencyCounts\x12;\n" +
 	"\areasons\x18\t \x03(\v2!.periplus.v1.LoadRow.ReasonsEntryR\areasons\x12\x16\n" +
 	"\x06caller\x18\n" +
-	" \x01(\tR\x06caller\x1a:\n" +
+	" \x01(\tR\x06caller\x12\x12\n" +
+	"\x04port\x18\v \x01(\rR\x04port\x12\x16\n" +
+	"\x06subset\x18\f \x01(\tR\x06subset\x1a:\n" +
 	"\fReasonsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\x86\x03\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xbc\x03\n" +
 	"\n" +
 	"ProxyState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
@@ -1517,7 +1641,10 @@ const file_periplus_v1_agent_proto_rawDesc = "" +
 	"\n" +
 	"ack_age_ms\x18\x06 \x01(\x03R\backAgeMs\x12\x12\n" +
 	"\x04role\x18\a \x01(\tR\x04role\x12>\n" +
-	"\areasons\x18\b \x03(\v2$.periplus.v1.ProxyState.ReasonsEntryR\areasons\x1a8\n" +
+	"\areasons\x18\b \x03(\v2$.periplus.v1.ProxyState.ReasonsEntryR\areasons\x12\x1a\n" +
+	"\bworkload\x18\t \x01(\rR\bworkload\x12\x18\n" +
+	"\aaddress\x18\n" +
+	" \x01(\tR\aaddress\x1a8\n" +
 	"\n" +
 	"TypesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -1542,7 +1669,7 @@ func file_periplus_v1_agent_proto_rawDescGZIP() []byte {
 	return file_periplus_v1_agent_proto_rawDescData
 }
 
-var file_periplus_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_periplus_v1_agent_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_periplus_v1_agent_proto_goTypes = []any{
 	(*RegisterRequest)(nil),  // 0: periplus.v1.RegisterRequest
 	(*RegisterResponse)(nil), // 1: periplus.v1.RegisterResponse
@@ -1556,58 +1683,62 @@ var file_periplus_v1_agent_proto_goTypes = []any{
 	(*Welcome)(nil),          // 9: periplus.v1.Welcome
 	(*Ack)(nil),              // 10: periplus.v1.Ack
 	(*LoadReport)(nil),       // 11: periplus.v1.LoadReport
-	(*Refusal)(nil),          // 12: periplus.v1.Refusal
-	(*Problem)(nil),          // 13: periplus.v1.Problem
-	(*FederationReport)(nil), // 14: periplus.v1.FederationReport
-	(*HeldBundle)(nil),       // 15: periplus.v1.HeldBundle
-	(*LoadRow)(nil),          // 16: periplus.v1.LoadRow
-	(*ProxyState)(nil),       // 17: periplus.v1.ProxyState
-	nil,                      // 18: periplus.v1.Welcome.HaveEntry
-	nil,                      // 19: periplus.v1.LoadReport.BundleSequencesEntry
-	nil,                      // 20: periplus.v1.LoadRow.ReasonsEntry
-	nil,                      // 21: periplus.v1.ProxyState.TypesEntry
-	nil,                      // 22: periplus.v1.ProxyState.ReasonsEntry
-	(*Cluster)(nil),          // 23: periplus.v1.Cluster
-	(*Object)(nil),           // 24: periplus.v1.Object
-	(*Rejection)(nil),        // 25: periplus.v1.Rejection
-	(*ServiceName)(nil),      // 26: periplus.v1.ServiceName
+	(*ProxyWorkload)(nil),    // 12: periplus.v1.ProxyWorkload
+	(*Refusal)(nil),          // 13: periplus.v1.Refusal
+	(*Problem)(nil),          // 14: periplus.v1.Problem
+	(*FederationReport)(nil), // 15: periplus.v1.FederationReport
+	(*HeldBundle)(nil),       // 16: periplus.v1.HeldBundle
+	(*LoadRow)(nil),          // 17: periplus.v1.LoadRow
+	(*ProxyState)(nil),       // 18: periplus.v1.ProxyState
+	nil,                      // 19: periplus.v1.Welcome.HaveEntry
+	nil,                      // 20: periplus.v1.LoadReport.BundleSequencesEntry
+	nil,                      // 21: periplus.v1.LoadRow.ReasonsEntry
+	nil,                      // 22: periplus.v1.ProxyState.TypesEntry
+	nil,                      // 23: periplus.v1.ProxyState.ReasonsEntry
+	(*Cluster)(nil),          // 24: periplus.v1.Cluster
+	(*Object)(nil),           // 25: periplus.v1.Object
+	(*Rejection)(nil),        // 26: periplus.v1.Rejection
+	(*Locality)(nil),         // 27: periplus.v1.Locality
+	(*ServiceName)(nil),      // 28: periplus.v1.ServiceName
 }
 var file_periplus_v1_agent_proto_depIdxs = []int32{
 	4,  // 0: periplus.v1.RegisterResponse.credential:type_name -> periplus.v1.Credential
-	23, // 1: periplus.v1.RegisterResponse.cluster:type_name -> periplus.v1.Cluster
+	24, // 1: periplus.v1.RegisterResponse.cluster:type_name -> periplus.v1.Cluster
 	4,  // 2: periplus.v1.RotateResponse.credential:type_name -> periplus.v1.Credential
 	6,  // 3: periplus.v1.ReportRequest.hello:type_name -> periplus.v1.Hello
 	7,  // 4: periplus.v1.ReportRequest.update:type_name -> periplus.v1.Update
 	11, // 5: periplus.v1.ReportRequest.load:type_name -> periplus.v1.LoadReport
-	24, // 6: periplus.v1.Update.upserts:type_name -> periplus.v1.Object
+	25, // 6: periplus.v1.Update.upserts:type_name -> periplus.v1.Object
 	9,  // 7: periplus.v1.ReportResponse.welcome:type_name -> periplus.v1.Welcome
 	10, // 8: periplus.v1.ReportResponse.ack:type_name -> periplus.v1.Ack
-	18, // 9: periplus.v1.Welcome.have:type_name -> periplus.v1.Welcome.HaveEntry
-	23, // 10: periplus.v1.Welcome.cluster:type_name -> periplus.v1.Cluster
-	25, // 11: periplus.v1.Ack.rejections:type_name -> periplus.v1.Rejection
-	16, // 12: periplus.v1.LoadReport.rows:type_name -> periplus.v1.LoadRow
-	17, // 13: periplus.v1.LoadReport.proxies:type_name -> periplus.v1.ProxyState
-	19, // 14: periplus.v1.LoadReport.bundle_sequences:type_name -> periplus.v1.LoadReport.BundleSequencesEntry
-	14, // 15: periplus.v1.LoadReport.federation:type_name -> periplus.v1.FederationReport
-	13, // 16: periplus.v1.LoadReport.problems:type_name -> periplus.v1.Problem
-	12, // 17: periplus.v1.LoadReport.refusals:type_name -> periplus.v1.Refusal
-	26, // 18: periplus.v1.Refusal.service:type_name -> periplus.v1.ServiceName
-	15, // 19: periplus.v1.FederationReport.bundles:type_name -> periplus.v1.HeldBundle
-	26, // 20: periplus.v1.LoadRow.service:type_name -> periplus.v1.ServiceName
-	20, // 21: periplus.v1.LoadRow.reasons:type_name -> periplus.v1.LoadRow.ReasonsEntry
-	21, // 22: periplus.v1.ProxyState.types:type_name -> periplus.v1.ProxyState.TypesEntry
-	22, // 23: periplus.v1.ProxyState.reasons:type_name -> periplus.v1.ProxyState.ReasonsEntry
-	0,  // 24: periplus.v1.AgentService.Register:input_type -> periplus.v1.RegisterRequest
-	2,  // 25: periplus.v1.AgentService.Rotate:input_type -> periplus.v1.RotateRequest
-	5,  // 26: periplus.v1.AgentService.Report:input_type -> periplus.v1.ReportRequest
-	1,  // 27: periplus.v1.AgentService.Register:output_type -> periplus.v1.RegisterResponse
-	3,  // 28: periplus.v1.AgentService.Rotate:output_type -> periplus.v1.RotateResponse
-	8,  // 29: periplus.v1.AgentService.Report:output_type -> periplus.v1.ReportResponse
-	27, // [27:30] is the sub-list for method output_type
-	24, // [24:27] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	19, // 9: periplus.v1.Welcome.have:type_name -> periplus.v1.Welcome.HaveEntry
+	24, // 10: periplus.v1.Welcome.cluster:type_name -> periplus.v1.Cluster
+	26, // 11: periplus.v1.Ack.rejections:type_name -> periplus.v1.Rejection
+	17, // 12: periplus.v1.LoadReport.rows:type_name -> periplus.v1.LoadRow
+	18, // 13: periplus.v1.LoadReport.proxies:type_name -> periplus.v1.ProxyState
+	20, // 14: periplus.v1.LoadReport.bundle_sequences:type_name -> periplus.v1.LoadReport.BundleSequencesEntry
+	15, // 15: periplus.v1.LoadReport.federation:type_name -> periplus.v1.FederationReport
+	14, // 16: periplus.v1.LoadReport.problems:type_name -> periplus.v1.Problem
+	13, // 17: periplus.v1.LoadReport.refusals:type_name -> periplus.v1.Refusal
+	12, // 18: periplus.v1.LoadReport.workloads:type_name -> periplus.v1.ProxyWorkload
+	27, // 19: periplus.v1.ProxyWorkload.locality:type_name -> periplus.v1.Locality
+	28, // 20: periplus.v1.Refusal.service:type_name -> periplus.v1.ServiceName
+	16, // 21: periplus.v1.FederationReport.bundles:type_name -> periplus.v1.HeldBundle
+	28, // 22: periplus.v1.LoadRow.service:type_name -> periplus.v1.ServiceName
+	21, // 23: periplus.v1.LoadRow.reasons:type_name -> periplus.v1.LoadRow.ReasonsEntry
+	22, // 24: periplus.v1.ProxyState.types:type_name -> periplus.v1.ProxyState.TypesEntry
+	23, // 25: periplus.v1.ProxyState.reasons:type_name -> periplus.v1.ProxyState.ReasonsEntry
+	0,  // 26: periplus.v1.AgentService.Register:input_type -> periplus.v1.RegisterRequest
+	2,  // 27: periplus.v1.AgentService.Rotate:input_type -> periplus.v1.RotateRequest
+	5,  // 28: periplus.v1.AgentService.Report:input_type -> periplus.v1.ReportRequest
+	1,  // 29: periplus.v1.AgentService.Register:output_type -> periplus.v1.RegisterResponse
+	3,  // 30: periplus.v1.AgentService.Rotate:output_type -> periplus.v1.RotateResponse
+	8,  // 31: periplus.v1.AgentService.Report:output_type -> periplus.v1.ReportResponse
+	29, // [29:32] is the sub-list for method output_type
+	26, // [26:29] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_periplus_v1_agent_proto_init() }
@@ -1632,7 +1763,7 @@ func file_periplus_v1_agent_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_periplus_v1_agent_proto_rawDesc), len(file_periplus_v1_agent_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -138,6 +138,7 @@ type Object struct {
 	//	*Object_PolicyRevision
 	//	*Object_Cursor
 	//	*Object_RemovedReplica
+	//	*Object_Stage
 	Kind          isObject_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -279,6 +280,15 @@ func (x *Object) GetRemovedReplica() *RemovedReplica {
 	return nil
 }
 
+func (x *Object) GetStage() *Stage {
+	if x != nil {
+		if x, ok := x.Kind.(*Object_Stage); ok {
+			return x.Stage
+		}
+	}
+	return nil
+}
+
 type isObject_Kind interface {
 	isObject_Kind()
 }
@@ -327,6 +337,10 @@ type Object_RemovedReplica struct {
 	RemovedReplica *RemovedReplica `protobuf:"bytes,11,opt,name=removed_replica,json=removedReplica,proto3,oneof"`
 }
 
+type Object_Stage struct {
+	Stage *Stage `protobuf:"bytes,12,opt,name=stage,proto3,oneof"`
+}
+
 func (*Object_Cluster) isObject_Kind() {}
 
 func (*Object_Service) isObject_Kind() {}
@@ -348,6 +362,8 @@ func (*Object_PolicyRevision) isObject_Kind() {}
 func (*Object_Cursor) isObject_Kind() {}
 
 func (*Object_RemovedReplica) isObject_Kind() {}
+
+func (*Object_Stage) isObject_Kind() {}
 
 type Locality struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1373,14 +1389,16 @@ type PolicyRevision struct {
 	Kind      string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	Namespace string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	// apply or delete
+	// apply, delete; rollout (it begins to come into force), halt (that rollout was taken back)
 	Operation string `protobuf:"bytes,5,opt,name=operation,proto3" json:"operation,omitempty"`
 	Author    string `protobuf:"bytes,6,opt,name=author,proto3" json:"author,omitempty"`
 	AtMs      int64  `protobuf:"varint,7,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	Digest    string `protobuf:"bytes,8,opt,name=digest,proto3" json:"digest,omitempty"`
 	// SHA-256 over the previous revision's chain and this one's fields, hex.
-	Chain         string `protobuf:"bytes,9,opt,name=chain,proto3" json:"chain,omitempty"`
-	Source        []byte `protobuf:"bytes,10,opt,name=source,proto3" json:"source,omitempty"`
+	Chain  string `protobuf:"bytes,9,opt,name=chain,proto3" json:"chain,omitempty"`
+	Source []byte `protobuf:"bytes,10,opt,name=source,proto3" json:"source,omitempty"`
+	// A marshalled Rollout, on the last revision of one that has ended.
+	Rollout       []byte `protobuf:"bytes,11,opt,name=rollout,proto3" json:"rollout,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1485,6 +1503,94 @@ func (x *PolicyRevision) GetSource() []byte {
 	return nil
 }
 
+func (x *PolicyRevision) GetRollout() []byte {
+	if x != nil {
+		return x.Rollout
+	}
+	return nil
+}
+
+// Stage is the policies that are being rolled out, and who has them so far.
+type Stage struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Policies []*Policy              `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
+	// The DestinationRules in force that they replace.
+	Replaced []*Policy `protobuf:"bytes,2,rep,name=replaced,proto3" json:"replaced,omitempty"`
+	// Clusters whose proxies all have them, sorted.
+	Clusters []string `protobuf:"bytes,3,rep,name=clusters,proto3" json:"clusters,omitempty"`
+	// Further proxies that have them, each by a hash of its cluster and id, sorted.
+	Proxies []uint64 `protobuf:"fixed64,4,rep,packed,name=proxies,proto3" json:"proxies,omitempty"`
+	// A marshalled Rollout.
+	Rollout       []byte `protobuf:"bytes,5,opt,name=rollout,proto3" json:"rollout,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Stage) Reset() {
+	*x = Stage{}
+	mi := &file_periplus_v1_mesh_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Stage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Stage) ProtoMessage() {}
+
+func (x *Stage) ProtoReflect() protoreflect.Message {
+	mi := &file_periplus_v1_mesh_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Stage.ProtoReflect.Descriptor instead.
+func (*Stage) Descriptor() ([]byte, []int) {
+	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Stage) GetPolicies() []*Policy {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+func (x *Stage) GetReplaced() []*Policy {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
+}
+
+func (x *Stage) GetClusters() []string {
+	if x != nil {
+		return x.Clusters
+	}
+	return nil
+}
+
+func (x *Stage) GetProxies() []uint64 {
+	if x != nil {
+		return x.Proxies
+	}
+	return nil
+}
+
+func (x *Stage) GetRollout() []byte {
+	if x != nil {
+		return x.Rollout
+	}
+	return nil
+}
+
 type Federation struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	TrustDomain string                 `protobuf:"bytes,1,opt,name=trust_domain,json=trustDomain,proto3" json:"trust_domain,omitempty"`
@@ -1507,7 +1613,7 @@ type Federation struct {
 
 func (x *Federation) Reset() {
 	*x = Federation{}
-	mi := &file_periplus_v1_mesh_proto_msgTypes[14]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1519,7 +1625,7 @@ func (x *Federation) String() string {
 func (*Federation) ProtoMessage() {}
 
 func (x *Federation) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_mesh_proto_msgTypes[14]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1532,7 +1638,7 @@ func (x *Federation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Federation.ProtoReflect.Descriptor instead.
 func (*Federation) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{14}
+	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Federation) GetTrustDomain() string {
@@ -1607,7 +1713,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_periplus_v1_mesh_proto_msgTypes[15]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1619,7 +1725,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_mesh_proto_msgTypes[15]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1632,7 +1738,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{15}
+	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *JoinToken) GetHash() string {
@@ -1689,7 +1795,7 @@ type Cursor struct {
 
 func (x *Cursor) Reset() {
 	*x = Cursor{}
-	mi := &file_periplus_v1_mesh_proto_msgTypes[16]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +1807,7 @@ func (x *Cursor) String() string {
 func (*Cursor) ProtoMessage() {}
 
 func (x *Cursor) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_mesh_proto_msgTypes[16]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +1820,7 @@ func (x *Cursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cursor.ProtoReflect.Descriptor instead.
 func (*Cursor) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{16}
+	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Cursor) GetCluster() string {
@@ -1750,7 +1856,7 @@ type RemovedReplica struct {
 
 func (x *RemovedReplica) Reset() {
 	*x = RemovedReplica{}
-	mi := &file_periplus_v1_mesh_proto_msgTypes[17]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1762,7 +1868,7 @@ func (x *RemovedReplica) String() string {
 func (*RemovedReplica) ProtoMessage() {}
 
 func (x *RemovedReplica) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_mesh_proto_msgTypes[17]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,7 +1881,7 @@ func (x *RemovedReplica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedReplica.ProtoReflect.Descriptor instead.
 func (*RemovedReplica) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{17}
+	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RemovedReplica) GetId() string {
@@ -1805,7 +1911,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_periplus_v1_mesh_proto_msgTypes[18]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1817,7 +1923,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_mesh_proto_msgTypes[18]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1830,7 +1936,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{18}
+	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Command) GetParts() []*CommandPart {
@@ -1859,7 +1965,7 @@ type CommandPart struct {
 
 func (x *CommandPart) Reset() {
 	*x = CommandPart{}
-	mi := &file_periplus_v1_mesh_proto_msgTypes[19]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1871,7 +1977,7 @@ func (x *CommandPart) String() string {
 func (*CommandPart) ProtoMessage() {}
 
 func (x *CommandPart) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_mesh_proto_msgTypes[19]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1884,7 +1990,7 @@ func (x *CommandPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandPart.ProtoReflect.Descriptor instead.
 func (*CommandPart) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{19}
+	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CommandPart) GetGuards() []*Guard {
@@ -1921,7 +2027,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_periplus_v1_mesh_proto_msgTypes[20]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1933,7 +2039,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_mesh_proto_msgTypes[20]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1946,7 +2052,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{20}
+	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Guard) GetGuard() isGuard_Guard {
@@ -2001,7 +2107,7 @@ type KeyGuard struct {
 
 func (x *KeyGuard) Reset() {
 	*x = KeyGuard{}
-	mi := &file_periplus_v1_mesh_proto_msgTypes[21]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2013,7 +2119,7 @@ func (x *KeyGuard) String() string {
 func (*KeyGuard) ProtoMessage() {}
 
 func (x *KeyGuard) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_mesh_proto_msgTypes[21]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2026,7 +2132,7 @@ func (x *KeyGuard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyGuard.ProtoReflect.Descriptor instead.
 func (*KeyGuard) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{21}
+	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *KeyGuard) GetKey() string {
@@ -2054,7 +2160,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_periplus_v1_mesh_proto_msgTypes[22]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2066,7 +2172,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_periplus_v1_mesh_proto_msgTypes[22]
+	mi := &file_periplus_v1_mesh_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2079,7 +2185,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{22}
+	return file_periplus_v1_mesh_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CommandResult) GetIndex() uint64 {
@@ -2100,7 +2206,7 @@ var File_periplus_v1_mesh_proto protoreflect.FileDescriptor
 
 const file_periplus_v1_mesh_proto_rawDesc = "" +
 	"\n" +
-	"\x16periplus/v1/mesh.proto\x12\vperiplus.v1\"\xff\x04\n" +
+	"\x16periplus/v1/mesh.proto\x12\vperiplus.v1\"\xab\x05\n" +
 	"\x06Object\x120\n" +
 	"\acluster\x18\x01 \x01(\v2\x14.periplus.v1.ClusterH\x00R\acluster\x120\n" +
 	"\aservice\x18\x02 \x01(\v2\x14.periplus.v1.ServiceH\x00R\aservice\x12C\n" +
@@ -2116,7 +2222,8 @@ const file_periplus_v1_mesh_proto_rawDesc = "" +
 	"\x0fpolicy_revision\x18\t \x01(\v2\x1b.periplus.v1.PolicyRevisionH\x00R\x0epolicyRevision\x12-\n" +
 	"\x06cursor\x18\n" +
 	" \x01(\v2\x13.periplus.v1.CursorH\x00R\x06cursor\x12F\n" +
-	"\x0fremoved_replica\x18\v \x01(\v2\x1b.periplus.v1.RemovedReplicaH\x00R\x0eremovedReplicaB\x06\n" +
+	"\x0fremoved_replica\x18\v \x01(\v2\x1b.periplus.v1.RemovedReplicaH\x00R\x0eremovedReplica\x12*\n" +
+	"\x05stage\x18\f \x01(\v2\x12.periplus.v1.StageH\x00R\x05stageB\x06\n" +
 	"\x04kind\"P\n" +
 	"\bLocality\x12\x16\n" +
 	"\x06region\x18\x01 \x01(\tR\x06region\x12\x12\n" +
@@ -2215,7 +2322,7 @@ const file_periplus_v1_mesh_proto_rawDesc = "" +
 	"\x04spec\x18\n" +
 	" \x01(\fR\x04spec\x12\x18\n" +
 	"\acreated\x18\v \x01(\x04R\acreated\x12\"\n" +
-	"\rcreated_at_ms\x18\f \x01(\x03R\vcreatedAtMs\"\x83\x02\n" +
+	"\rcreated_at_ms\x18\f \x01(\x03R\vcreatedAtMs\"\x9d\x02\n" +
 	"\x0ePolicyRevision\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x1c\n" +
@@ -2227,7 +2334,14 @@ const file_periplus_v1_mesh_proto_rawDesc = "" +
 	"\x06digest\x18\b \x01(\tR\x06digest\x12\x14\n" +
 	"\x05chain\x18\t \x01(\tR\x05chain\x12\x16\n" +
 	"\x06source\x18\n" +
-	" \x01(\fR\x06source\"\xf5\x01\n" +
+	" \x01(\fR\x06source\x12\x18\n" +
+	"\arollout\x18\v \x01(\fR\arollout\"\xb9\x01\n" +
+	"\x05Stage\x12/\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x13.periplus.v1.PolicyR\bpolicies\x12/\n" +
+	"\breplaced\x18\x02 \x03(\v2\x13.periplus.v1.PolicyR\breplaced\x12\x1a\n" +
+	"\bclusters\x18\x03 \x03(\tR\bclusters\x12\x18\n" +
+	"\aproxies\x18\x04 \x03(\x06R\aproxies\x12\x18\n" +
+	"\arollout\x18\x05 \x01(\fR\arollout\"\xf5\x01\n" +
 	"\n" +
 	"Federation\x12!\n" +
 	"\ftrust_domain\x18\x01 \x01(\tR\vtrustDomain\x12\x18\n" +
@@ -2294,7 +2408,7 @@ func file_periplus_v1_mesh_proto_rawDescGZIP() []byte {
 }
 
 var file_periplus_v1_mesh_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_periplus_v1_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_periplus_v1_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_periplus_v1_mesh_proto_goTypes = []any{
 	(ClusterState)(0),      // 0: periplus.v1.ClusterState
 	(Health)(0),            // 1: periplus.v1.Health
@@ -2312,18 +2426,19 @@ var file_periplus_v1_mesh_proto_goTypes = []any{
 	(*SummaryBucket)(nil),  // 13: periplus.v1.SummaryBucket
 	(*Policy)(nil),         // 14: periplus.v1.Policy
 	(*PolicyRevision)(nil), // 15: periplus.v1.PolicyRevision
-	(*Federation)(nil),     // 16: periplus.v1.Federation
-	(*JoinToken)(nil),      // 17: periplus.v1.JoinToken
-	(*Cursor)(nil),         // 18: periplus.v1.Cursor
-	(*RemovedReplica)(nil), // 19: periplus.v1.RemovedReplica
-	(*Command)(nil),        // 20: periplus.v1.Command
-	(*CommandPart)(nil),    // 21: periplus.v1.CommandPart
-	(*Guard)(nil),          // 22: periplus.v1.Guard
-	(*KeyGuard)(nil),       // 23: periplus.v1.KeyGuard
-	(*CommandResult)(nil),  // 24: periplus.v1.CommandResult
-	nil,                    // 25: periplus.v1.Endpoint.PortsEntry
-	nil,                    // 26: periplus.v1.Endpoint.LabelsEntry
-	nil,                    // 27: periplus.v1.SummaryBucket.LabelsEntry
+	(*Stage)(nil),          // 16: periplus.v1.Stage
+	(*Federation)(nil),     // 17: periplus.v1.Federation
+	(*JoinToken)(nil),      // 18: periplus.v1.JoinToken
+	(*Cursor)(nil),         // 19: periplus.v1.Cursor
+	(*RemovedReplica)(nil), // 20: periplus.v1.RemovedReplica
+	(*Command)(nil),        // 21: periplus.v1.Command
+	(*CommandPart)(nil),    // 22: periplus.v1.CommandPart
+	(*Guard)(nil),          // 23: periplus.v1.Guard
+	(*KeyGuard)(nil),       // 24: periplus.v1.KeyGuard
+	(*CommandResult)(nil),  // 25: periplus.v1.CommandResult
+	nil,                    // 26: periplus.v1.Endpoint.PortsEntry
+	nil,                    // 27: periplus.v1.Endpoint.LabelsEntry
+	nil,                    // 28: periplus.v1.SummaryBucket.LabelsEntry
 }
 var file_periplus_v1_mesh_proto_depIdxs = []int32{
 	6,  // 0: periplus.v1.Object.cluster:type_name -> periplus.v1.Cluster
@@ -2332,38 +2447,41 @@ var file_periplus_v1_mesh_proto_depIdxs = []int32{
 	11, // 3: periplus.v1.Object.gateway:type_name -> periplus.v1.Gateway
 	12, // 4: periplus.v1.Object.summary:type_name -> periplus.v1.Summary
 	14, // 5: periplus.v1.Object.policy:type_name -> periplus.v1.Policy
-	16, // 6: periplus.v1.Object.federation:type_name -> periplus.v1.Federation
-	17, // 7: periplus.v1.Object.join_token:type_name -> periplus.v1.JoinToken
+	17, // 6: periplus.v1.Object.federation:type_name -> periplus.v1.Federation
+	18, // 7: periplus.v1.Object.join_token:type_name -> periplus.v1.JoinToken
 	15, // 8: periplus.v1.Object.policy_revision:type_name -> periplus.v1.PolicyRevision
-	18, // 9: periplus.v1.Object.cursor:type_name -> periplus.v1.Cursor
-	19, // 10: periplus.v1.Object.removed_replica:type_name -> periplus.v1.RemovedReplica
-	5,  // 11: periplus.v1.Cluster.networks:type_name -> periplus.v1.Network
-	0,  // 12: periplus.v1.Cluster.state:type_name -> periplus.v1.ClusterState
-	4,  // 13: periplus.v1.Service.name:type_name -> periplus.v1.ServiceName
-	7,  // 14: periplus.v1.Service.ports:type_name -> periplus.v1.ServicePort
-	25, // 15: periplus.v1.Endpoint.ports:type_name -> periplus.v1.Endpoint.PortsEntry
-	3,  // 16: periplus.v1.Endpoint.locality:type_name -> periplus.v1.Locality
-	1,  // 17: periplus.v1.Endpoint.health:type_name -> periplus.v1.Health
-	26, // 18: periplus.v1.Endpoint.labels:type_name -> periplus.v1.Endpoint.LabelsEntry
-	4,  // 19: periplus.v1.EndpointSlice.service:type_name -> periplus.v1.ServiceName
-	9,  // 20: periplus.v1.EndpointSlice.endpoints:type_name -> periplus.v1.Endpoint
-	3,  // 21: periplus.v1.Gateway.locality:type_name -> periplus.v1.Locality
-	1,  // 22: periplus.v1.Gateway.health:type_name -> periplus.v1.Health
-	4,  // 23: periplus.v1.Summary.service:type_name -> periplus.v1.ServiceName
-	3,  // 24: periplus.v1.Summary.locality:type_name -> periplus.v1.Locality
-	13, // 25: periplus.v1.Summary.buckets:type_name -> periplus.v1.SummaryBucket
-	27, // 26: periplus.v1.SummaryBucket.labels:type_name -> periplus.v1.SummaryBucket.LabelsEntry
-	6,  // 27: periplus.v1.JoinToken.cluster:type_name -> periplus.v1.Cluster
-	21, // 28: periplus.v1.Command.parts:type_name -> periplus.v1.CommandPart
-	22, // 29: periplus.v1.CommandPart.guards:type_name -> periplus.v1.Guard
-	2,  // 30: periplus.v1.CommandPart.upserts:type_name -> periplus.v1.Object
-	23, // 31: periplus.v1.Guard.key:type_name -> periplus.v1.KeyGuard
-	18, // 32: periplus.v1.Guard.newer:type_name -> periplus.v1.Cursor
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	19, // 9: periplus.v1.Object.cursor:type_name -> periplus.v1.Cursor
+	20, // 10: periplus.v1.Object.removed_replica:type_name -> periplus.v1.RemovedReplica
+	16, // 11: periplus.v1.Object.stage:type_name -> periplus.v1.Stage
+	5,  // 12: periplus.v1.Cluster.networks:type_name -> periplus.v1.Network
+	0,  // 13: periplus.v1.Cluster.state:type_name -> periplus.v1.ClusterState
+	4,  // 14: periplus.v1.Service.name:type_name -> periplus.v1.ServiceName
+	7,  // 15: periplus.v1.Service.ports:type_name -> periplus.v1.ServicePort
+	26, // 16: periplus.v1.Endpoint.ports:type_name -> periplus.v1.Endpoint.PortsEntry
+	3,  // 17: periplus.v1.Endpoint.locality:type_name -> periplus.v1.Locality
+	1,  // 18: periplus.v1.Endpoint.health:type_name -> periplus.v1.Health
+	27, // 19: periplus.v1.Endpoint.labels:type_name -> periplus.v1.Endpoint.LabelsEntry
+	4,  // 20: periplus.v1.EndpointSlice.service:type_name -> periplus.v1.ServiceName
+	9,  // 21: periplus.v1.EndpointSlice.endpoints:type_name -> periplus.v1.Endpoint
+	3,  // 22: periplus.v1.Gateway.locality:type_name -> periplus.v1.Locality
+	1,  // 23: periplus.v1.Gateway.health:type_name -> periplus.v1.Health
+	4,  // 24: periplus.v1.Summary.service:type_name -> periplus.v1.ServiceName
+	3,  // 25: periplus.v1.Summary.locality:type_name -> periplus.v1.Locality
+	13, // 26: periplus.v1.Summary.buckets:type_name -> periplus.v1.SummaryBucket
+	28, // 27: periplus.v1.SummaryBucket.labels:type_name -> periplus.v1.SummaryBucket.LabelsEntry
+	14, // 28: periplus.v1.Stage.policies:type_name -> periplus.v1.Policy
+	14, // 29: periplus.v1.Stage.replaced:type_name -> periplus.v1.Policy
+	6,  // 30: periplus.v1.JoinToken.cluster:type_name -> periplus.v1.Cluster
+	22, // 31: periplus.v1.Command.parts:type_name -> periplus.v1.CommandPart
+	23, // 32: periplus.v1.CommandPart.guards:type_name -> periplus.v1.Guard
+	2,  // 33: periplus.v1.CommandPart.upserts:type_name -> periplus.v1.Object
+	24, // 34: periplus.v1.Guard.key:type_name -> periplus.v1.KeyGuard
+	19, // 35: periplus.v1.Guard.newer:type_name -> periplus.v1.Cursor
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_periplus_v1_mesh_proto_init() }
@@ -2383,8 +2501,9 @@ func file_periplus_v1_mesh_proto_init() {
 		(*Object_PolicyRevision)(nil),
 		(*Object_Cursor)(nil),
 		(*Object_RemovedReplica)(nil),
+		(*Object_Stage)(nil),
 	}
-	file_periplus_v1_mesh_proto_msgTypes[20].OneofWrappers = []any{
+	file_periplus_v1_mesh_proto_msgTypes[21].OneofWrappers = []any{
 		(*Guard_Key)(nil),
 		(*Guard_Newer)(nil),
 	}
@@ -2394,7 +2513,7 @@ func file_periplus_v1_mesh_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_periplus_v1_mesh_proto_rawDesc), len(file_periplus_v1_mesh_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

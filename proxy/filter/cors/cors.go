@@ -11,6 +11,7 @@ import (
 
 	"github.com/periplus-mesh/periplus/proxy/config"
 	"github.com/periplus-mesh/periplus/proxy/filter"
+	"github.com/periplus-mesh/periplus/proxy/route"
 )
 
 // Filter has no settings of its own.
@@ -43,15 +44,28 @@ func (Filter) Request(_ context.Context, r *filter.Request) bool {
 		policies.credit(r)
 		set(r, "access-control-expose-headers", policies.text(func(p *Policy) string { return p.exposes }))
 	}
-	asked, _ := r.Value("access-control-request-method")
-	if r.Method != http.MethodOptions || asked == "" {
-		return true
-	}
-	if !allowed && policies.truth(true, func(p *Policy) *bool { return p.forwards }) {
+	asked := policies.answered(r.Request, allowed)
+	if asked == "" {
 		return true
 	}
 	policies.preflight(r, asked)
 	return r.Answer(http.StatusOK, "", "cors_response")
+}
+
+// answered is the method that a preflight asks about, if the proxy answers it; else "".
+func (ps policies) answered(r *route.Request, allowed bool) string {
+	if r.Method != http.MethodOptions || !allowed && ps.truth(true, func(p *Policy) *bool { return p.forwards }) {
+		return ""
+	}
+	asked, _ := r.Value("access-control-request-method")
+	return asked
+}
+
+// Answers tells whether a route's own policy for the filter of a name answers a request, for who foretells requests.
+func Answers(of *route.Route, name string, r *route.Request) bool {
+	p, ok := of.Route.Filters[name].Settings.(*Policy)
+	origin, _ := r.Value("origin")
+	return ok && of.Forward != nil && origin != "" && policies{p}.answered(r, policies{p}.allow(origin)) != ""
 }
 
 // preflight makes the answer to whoever asks before the request itself.

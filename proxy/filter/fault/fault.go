@@ -5,6 +5,7 @@
 package fault
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"net/http"
@@ -84,6 +85,24 @@ func (f *Filter) Request(ctx context.Context, r *filter.Request) bool {
 		return false
 	}
 	return true
+}
+
+// Odds are what a filter does to the requests that it concerns; shares are 0..1.
+type Odds struct {
+	Delayed, Aborted float64
+	Delay            time.Duration
+	Status, GRPC     int // of an abort
+}
+
+// Odds of the faults that the settings name themselves, for who foretells requests.
+func (f *Filter) Odds() (o Odds) {
+	if d := f.delay; d != nil {
+		o.Delayed, o.Delay = min(float64(d.numerator)/float64(d.denominator), 1), d.delay
+	}
+	if a := f.abort; a != nil {
+		o.Aborted, o.Status, o.GRPC = min(float64(a.numerator)/float64(a.denominator), 1), cmp.Or(a.status, http.StatusOK), a.grpc
+	}
+	return o
 }
 
 // concerns tells whether the request is one of those that are meant.

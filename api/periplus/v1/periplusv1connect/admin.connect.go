@@ -115,6 +115,9 @@ const (
 	// TrafficServiceListCallsProcedure is the fully-qualified name of the TrafficService's ListCalls
 	// RPC.
 	TrafficServiceListCallsProcedure = "/periplus.v1.TrafficService/ListCalls"
+	// TrafficServiceListLinksProcedure is the fully-qualified name of the TrafficService's ListLinks
+	// RPC.
+	TrafficServiceListLinksProcedure = "/periplus.v1.TrafficService/ListLinks"
 	// TrafficServiceListRefusalsProcedure is the fully-qualified name of the TrafficService's
 	// ListRefusals RPC.
 	TrafficServiceListRefusalsProcedure = "/periplus.v1.TrafficService/ListRefusals"
@@ -1066,6 +1069,7 @@ func (UnimplementedHistoryServiceHandler) GetSeries(context.Context, *connect.Re
 type TrafficServiceClient interface {
 	ListServiceLoads(context.Context, *connect.Request[v1.ListServiceLoadsRequest]) (*connect.Response[v1.ListServiceLoadsResponse], error)
 	ListCalls(context.Context, *connect.Request[v1.ListCallsRequest]) (*connect.Response[v1.ListCallsResponse], error)
+	ListLinks(context.Context, *connect.Request[v1.ListLinksRequest]) (*connect.Response[v1.ListLinksResponse], error)
 	ListRefusals(context.Context, *connect.Request[v1.ListRefusalsRequest]) (*connect.Response[v1.ListRefusalsResponse], error)
 }
 
@@ -1094,6 +1098,13 @@ func NewTrafficServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		listLinks: connect.NewClient[v1.ListLinksRequest, v1.ListLinksResponse](
+			httpClient,
+			baseURL+TrafficServiceListLinksProcedure,
+			connect.WithSchema(trafficServiceMethods.ByName("ListLinks")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		listRefusals: connect.NewClient[v1.ListRefusalsRequest, v1.ListRefusalsResponse](
 			httpClient,
 			baseURL+TrafficServiceListRefusalsProcedure,
@@ -1108,6 +1119,7 @@ func NewTrafficServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 type trafficServiceClient struct {
 	listServiceLoads *connect.Client[v1.ListServiceLoadsRequest, v1.ListServiceLoadsResponse]
 	listCalls        *connect.Client[v1.ListCallsRequest, v1.ListCallsResponse]
+	listLinks        *connect.Client[v1.ListLinksRequest, v1.ListLinksResponse]
 	listRefusals     *connect.Client[v1.ListRefusalsRequest, v1.ListRefusalsResponse]
 }
 
@@ -1121,6 +1133,11 @@ func (c *trafficServiceClient) ListCalls(ctx context.Context, req *connect.Reque
 	return c.listCalls.CallUnary(ctx, req)
 }
 
+// ListLinks calls periplus.v1.TrafficService.ListLinks.
+func (c *trafficServiceClient) ListLinks(ctx context.Context, req *connect.Request[v1.ListLinksRequest]) (*connect.Response[v1.ListLinksResponse], error) {
+	return c.listLinks.CallUnary(ctx, req)
+}
+
 // ListRefusals calls periplus.v1.TrafficService.ListRefusals.
 func (c *trafficServiceClient) ListRefusals(ctx context.Context, req *connect.Request[v1.ListRefusalsRequest]) (*connect.Response[v1.ListRefusalsResponse], error) {
 	return c.listRefusals.CallUnary(ctx, req)
@@ -1130,6 +1147,7 @@ func (c *trafficServiceClient) ListRefusals(ctx context.Context, req *connect.Re
 type TrafficServiceHandler interface {
 	ListServiceLoads(context.Context, *connect.Request[v1.ListServiceLoadsRequest]) (*connect.Response[v1.ListServiceLoadsResponse], error)
 	ListCalls(context.Context, *connect.Request[v1.ListCallsRequest]) (*connect.Response[v1.ListCallsResponse], error)
+	ListLinks(context.Context, *connect.Request[v1.ListLinksRequest]) (*connect.Response[v1.ListLinksResponse], error)
 	ListRefusals(context.Context, *connect.Request[v1.ListRefusalsRequest]) (*connect.Response[v1.ListRefusalsResponse], error)
 }
 
@@ -1154,6 +1172,13 @@ func NewTrafficServiceHandler(svc TrafficServiceHandler, opts ...connect.Handler
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	trafficServiceListLinksHandler := connect.NewUnaryHandler(
+		TrafficServiceListLinksProcedure,
+		svc.ListLinks,
+		connect.WithSchema(trafficServiceMethods.ByName("ListLinks")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	trafficServiceListRefusalsHandler := connect.NewUnaryHandler(
 		TrafficServiceListRefusalsProcedure,
 		svc.ListRefusals,
@@ -1167,6 +1192,8 @@ func NewTrafficServiceHandler(svc TrafficServiceHandler, opts ...connect.Handler
 			trafficServiceListServiceLoadsHandler.ServeHTTP(w, r)
 		case TrafficServiceListCallsProcedure:
 			trafficServiceListCallsHandler.ServeHTTP(w, r)
+		case TrafficServiceListLinksProcedure:
+			trafficServiceListLinksHandler.ServeHTTP(w, r)
 		case TrafficServiceListRefusalsProcedure:
 			trafficServiceListRefusalsHandler.ServeHTTP(w, r)
 		default:
@@ -1184,6 +1211,10 @@ func (UnimplementedTrafficServiceHandler) ListServiceLoads(context.Context, *con
 
 func (UnimplementedTrafficServiceHandler) ListCalls(context.Context, *connect.Request[v1.ListCallsRequest]) (*connect.Response[v1.ListCallsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("periplus.v1.TrafficService.ListCalls is not implemented"))
+}
+
+func (UnimplementedTrafficServiceHandler) ListLinks(context.Context, *connect.Request[v1.ListLinksRequest]) (*connect.Response[v1.ListLinksResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("periplus.v1.TrafficService.ListLinks is not implemented"))
 }
 
 func (UnimplementedTrafficServiceHandler) ListRefusals(context.Context, *connect.Request[v1.ListRefusalsRequest]) (*connect.Response[v1.ListRefusalsResponse], error) {
