@@ -48,7 +48,8 @@ Start with 'periplus up': a three-region mesh on this machine, to look at and to
 		}
 	}
 	add("start", up.Up(), up.Down())
-	add("operate", inspect.Status(), cluster.Command(), policy.Command(), policy.Analyze(), inspect.Explain(), inspect.Services(), inspect.ProxyStatus(), workload.Command(), inspect.Trust(), inspect.Dashboard(), contexts.Command())
+	add("operate", inspect.Status(), inspect.Check(), cluster.Command(), policy.Command(), policy.Analyze(), inspect.Explain(), inspect.Simulate(),
+		inspect.Services(), inspect.ProxyStatus(), workload.Command(), inspect.Trust(), inspect.Dashboard(), contexts.Command())
 	add("run", global.Command(), with(agentExample, agentflags.Command("agent", etcdflags.Source())),
 		with(sidecarExample, dataplane.Sidecar()), with(gatewayExample, dataplane.EastWest()), with(ingressExample, dataplane.Gateway()), authority.Command(),
 		demo.Command(), envoy.Command(), svid.Command(), grpc.Command())

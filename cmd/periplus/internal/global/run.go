@@ -27,6 +27,7 @@ func run() *cobra.Command {
 	config := global.Config{}
 	var keys, mesh, raft, admin, board, meshAdvertise, raftAdvertise string
 	var peers []string
+	var page dashboardFlags
 	var silence time.Duration
 	command := &cobra.Command{
 		Use: "run", Short: "Run a replica of the global controller", Args: cobra.NoArgs,
@@ -56,6 +57,9 @@ func run() *cobra.Command {
 			if config.Timing, err = replica.After(silence); err != nil {
 				return cli.Exit(cli.ExitUsage, fmt.Errorf("--raft-timeout %w", err))
 			}
+			if err := page.into(&config, log); err != nil {
+				return cli.Exit(cli.ExitUsage, err)
+			}
 			if config.PKI, err = pki.Load(keys); err != nil {
 				return cli.Exit(cli.ExitData, err)
 			}
@@ -73,6 +77,7 @@ func run() *cobra.Command {
 	}
 	flags := command.Flags()
 	p.Flags(command)
+	page.add(command)
 	flags.StringVar(&config.ID, "id", "", "name of this replica, as in 'global init' (required)")
 	flags.StringVar(&config.Region, "region", "", "region that it runs in")
 	flags.StringVar(&config.DataDir, "data-dir", defaultDataDir, "folder for the raft log and snapshots")
@@ -83,7 +88,7 @@ func run() *cobra.Command {
 	flags.StringVar(&raftAdvertise, "raft-advertise", "", "host:port by which others reach --raft-address (default: that of --peer, or the same)")
 	flags.DurationVar(&silence, "raft-timeout", replica.LAN.Heartbeat, "silence of the leader after which the replicas elect another; at least ten times the longest round trip between them, and the same on all")
 	flags.StringVar(&admin, "admin-address", ":15014", "where operators connect")
-	flags.StringVar(&board, "dashboard-address", "127.0.0.1:8080", "where the read-only dashboard and /metrics are served, without TLS; '' for none")
+	flags.StringVar(&board, "dashboard-address", "127.0.0.1:8080", "where the read-only dashboard and /metrics are served; '' for none")
 	flags.StringArrayVar(&peers, "peer", nil, "first members, this one included: ID=RAFT-ADDRESS=MESH-ADDRESS (repeatable)")
 	flags.BoolVar(&config.Bootstrap, "bootstrap", false, "if the data folder is empty: begin a new mesh with the members of --peer, or join theirs if there is one")
 	flags.StringVar(&config.Join, "join", "", "join a running mesh: --mesh-address of any of its replicas")

@@ -39,14 +39,9 @@ With -f, the policies of the files are looked at as if they were applied; nothin
 			if err != nil {
 				return err
 			}
-			all, err := requests(documents)
-			if err != nil {
+			if about, err = oneRequest(documents, "analysis"); err != nil {
 				return err
 			}
-			if len(all) > 1 {
-				return cli.Exit(cli.ExitData, fmt.Errorf("%d policies are too many or too long for one analysis: give fewer files", len(documents)))
-			}
-			about = all[0]
 			ask.Documents, ask.File = about.text, about.file
 		}
 		client, err := operator.Connect(c)

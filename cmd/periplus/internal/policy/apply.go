@@ -20,6 +20,7 @@ import (
 func apply() *cobra.Command {
 	var from files
 	var dryRun string
+	var waves waveFlags
 	command := &cobra.Command{
 		Use:   "apply -f FILE...",
 		Short: "Apply the policies of files: " + strings.Join(policy.Written(), ", "),
@@ -32,10 +33,14 @@ applied all the same. Objects of other kinds, such as a Deployment, are skipped 
   periplus policy apply -f timeout.yaml
 
   # Check it, and change nothing
-  cat timeout.yaml | periplus policy apply -f - --dry-run=server`,
+  cat timeout.yaml | periplus policy apply -f - --dry-run=server
+
+  # Change it region by region, and take it back if requests suffer
+  sed s/2s/3s/ timeout.yaml | periplus policy apply -f - --rollout --watch 6s`,
 		Args: cobra.NoArgs,
 	}
 	from.flags(command)
+	waves.add(command)
 	format := output.ListFlag(command)
 	command.Flags().StringVar(&dryRun, "dry-run", "none", "none; server: check everything and change nothing; client: check what the files alone can tell")
 	command.Flags().Lookup("dry-run").NoOptDefVal = "server"
@@ -47,6 +52,12 @@ applied all the same. Objects of other kinds, such as a Deployment, are skipped 
 		documents, err := from.documents(c.InOrStdin(), c.ErrOrStderr())
 		if err != nil {
 			return err
+		}
+		if err := waves.check(c, dryRun); err != nil {
+			return cli.Exit(cli.ExitUsage, err)
+		}
+		if waves.on {
+			return waves.start(c, documents, *format, dryRun)
 		}
 		var items []*pb.AppliedPolicy
 		if dryRun == "client" {
@@ -101,10 +112,8 @@ func sendEach(ctx context.Context, client periplusv1connect.PolicyServiceClient,
 		if err != nil {
 			return items, r.inFiles(err)
 		}
-		for _, f := range response.Msg.GetWarnings() {
-			r.locate(f)
-		}
-		warn(warnings, response.Msg.GetWarnings())
+		r.warn(warnings, response.Msg.GetWarnings())
+		printImpact(warnings, response.Msg.GetImpact())
 		items = append(items, response.Msg.GetItems()...)
 	}
 	return items, nil

@@ -20,7 +20,7 @@ import (
 // Command is "periplus policy".
 func Command() *cobra.Command {
 	command := &cobra.Command{Use: "policy", Aliases: []string{"policies"}, Short: "Apply policies to the whole mesh, and see their history"}
-	command.AddCommand(apply(), get(), export(), remove(), history())
+	command.AddCommand(apply(), get(), export(), remove(), history(), diff(), revert(), rollouts())
 	return command
 }
 

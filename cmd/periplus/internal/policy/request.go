@@ -56,6 +56,18 @@ func requests(documents []*policy.Document) (out []*request, err error) {
 	return out, nil
 }
 
+// oneRequest is for what cannot be done part by part.
+func oneRequest(documents []*policy.Document, what string) (*request, error) {
+	all, err := requests(documents)
+	if err != nil {
+		return nil, err
+	}
+	if len(all) > 1 {
+		return nil, cli.Exit(cli.ExitData, fmt.Errorf("%d policies are too many or too long for one %s: give fewer files", len(documents), what))
+	}
+	return all[0], nil
+}
+
 func rank(d *policy.Document) int {
 	if d.Kind == "DestinationRule" {
 		return 0
@@ -112,8 +124,9 @@ func (r *request) locate(f *pb.Finding) {
 }
 
 // warn prints findings, a line each, in a form that stays: Warning: PLACE: FIELD: MESSAGE [CODE].
-func warn(w io.Writer, findings []*pb.Finding) {
+func (r *request) warn(w io.Writer, findings []*pb.Finding) {
 	for _, f := range findings {
+		r.locate(f)
 		fmt.Fprintln(w, cli.Printable(fmt.Sprintf("Warning: %s: %s: %s [%s]", place(f), f.GetField(), f.GetMessage(), f.GetCode())))
 	}
 }

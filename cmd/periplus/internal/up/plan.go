@@ -298,6 +298,7 @@ func (p *Plan) sidecar(c Cluster, z int, zone string, s int, service string) Pro
 	args := append([]string{
 		"proxy", "--name", name, "--service", service + ".shop", "--bind", own, "--outbound-port", strconv.Itoa(portOutbound),
 		"--zone", c.Region + "-" + zone, "--label", "app=" + service, "--label", "version=v" + strconv.Itoa(z+1),
+		"--label", "periplus.io/capacity=25", // so that 'periplus simulate' has something to fill
 		"--admin-address", at(own, portAdmin), "--data-dir", p.path("proxy", name),
 	}, p.plane(c)...)
 	listens := each(own, portOutbound, portAdmin)
