@@ -56,3 +56,8 @@ export function go(change) {
 export const moment = t => new Date(t).toISOString().slice(0, 19);
 /** @param {string | undefined} text */
 export const readMoment = text => text ? Date.parse(text + 'Z') || 0 : 0;
+
+/** How far back graphs can go, in minutes. */
+export const lengths = [15, 60, 360, 1440];
+/** @param {Record<string, string>} q */
+export const minutesOf = q => lengths.find(n => String(n) === q.last) || lengths[0];

@@ -5,7 +5,7 @@
 /** @typedef {{id: string, kind: string, level: number, service?: string, region?: string, cluster?: string, sinceMs: string, untilMs?: string, what: string, hurts?: string,
  *   servedBy?: {region: string, part: number}[], requestsPerSecond?: number, lost?: number, slowerMs?: number, before?: Event, because?: string, command?: string}} Trouble */
 /** @typedef {{name: string, state: string, asked?: number, failed?: number, refused?: number, p50Ms?: number, p99Ms?: number, answered?: number,
- *   healthyEndpoints?: number, endpoints?: number, ageMs?: string, clusters?: string[]}} Region */
+ *   healthyEndpoints?: number, endpoints?: number, ageMs?: string, clusters?: string[], capacity?: number}} Region */
 /** @typedef {{from?: string, to?: string, requestsPerSecond?: number, failed?: number, usual?: number}} Flow */
 /** @typedef {{atMs: string, replica: string, stateAgeMs?: string, troubles?: Trouble[], summary: string, regions?: Region[], flows?: Flow[], passed?: Trouble,
  *   services?: number, clusters?: number}} Status */
@@ -27,6 +27,7 @@ const patience = 5000; // ms; a replica that hangs answers nothing, and must not
 export async function call(method, message) {
   const query = new URLSearchParams({connect: 'v1', encoding: 'json', message: JSON.stringify(message)});
   const response = await fetch(`periplus.v1.${method}?${query}`, {cache: 'no-store', signal: AbortSignal.timeout(patience)});
+  if (response.status === 401 && performance.now() > patience) location.reload(); // the sign-in has ended
   const body = await response.json().catch(() => ({message: `${response.status} ${response.statusText}, from something between this page and the controller`}));
   if (!response.ok) throw new Error(body.message || response.statusText);
   return body;

@@ -1,7 +1,7 @@
 // What the page shows: the status of now or of an earlier moment, and the graphs and events that lead up to it. One service
 // or all of them; the page turns to the service that is in trouble by itself.
 import {call, stream} from './api.js';
-import {readMoment} from './address.js';
+import {minutesOf, readMoment} from './address.js';
 
 /** @typedef {import('./api.js').Status} Status */
 /**
@@ -58,7 +58,7 @@ async function follow(service) {
   const mine = watching;
   while (mine === watching) {
     const abort = new AbortController();
-    mine.signal.addEventListener('abort', () => abort.abort());
+    mine.signal.addEventListener('abort', () => abort.abort(), {signal: abort.signal});
     let came = false;
     try {
       if (streams) {
@@ -68,6 +68,7 @@ async function follow(service) {
         }
       }
     } catch { /* the plain request says why */ }
+    abort.abort();
     if (mine !== watching) return;
     if (await once(service, 0) && !came) streams = false;
     await new Promise(done => setTimeout(done, again));
@@ -75,12 +76,12 @@ async function follow(service) {
 }
 
 async function fetchGraphs() {
-  const to = shown.at || Date.now(), from = to - minutes * 60000, service = shown.service;
+  const to = shown.at || Date.now(), from = to - minutes * 60000, service = shown.service, mine = asked;
   try {
     const [series, events] = await Promise.all([
       call('HistoryService/GetSeries', {service, fromMs: String(from), toMs: String(to)}), call('HistoryService/ListEvents', {touches: service, fromMs: String(from), toMs: String(to)}),
     ]);
-    if (service !== shown.service) return;
+    if (mine !== asked) return;
     Object.assign(shown, {series, events: events.items || []});
     draw();
   } catch { /* the status says that nobody answers */ }
@@ -91,7 +92,7 @@ async function fetchGraphs() {
  * @param {Record<string, string>} q
  */
 export function look(q) {
-  const service = focus(q), at = readMoment(q.at), wide = q.last === '60' ? 60 : 15, key = `${service} ${at} ${wide}`;
+  const service = focus(q), at = readMoment(q.at), wide = minutesOf(q), key = `${service} ${at} ${wide}`;
   if (key === asked) return;
   asked = key;
   minutes = wide;

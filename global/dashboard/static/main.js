@@ -5,8 +5,10 @@ import {address, go, onAddress, to} from './address.js';
 import {onAnswer} from './asked.js';
 import {clock} from './format.js';
 import {look, shown, start, worst} from './live.js';
+import {search} from './parts/search.js';
 import {loud, sign} from './parts/signs.js';
 import {onResize} from './parts/size.js';
+import {theme} from './parts/theme.js';
 import clusters from './views/clusters.js';
 import now from './views/now.js';
 import policies from './views/policies.js';
@@ -35,7 +37,7 @@ function when() {
 }
 
 function draw() {
-  const a = address(), name = views[a.view] ? a.view : 'now', single = name === 'services' && a.more.length === 2, view = single ? one : views[name];
+  const a = address(), name = Object.hasOwn(views, a.view) ? a.view : 'now', single = name === 'services' && a.more.length === 2, view = single ? one : views[name];
   look(single ? {...a.q, of: named(a.more)} : view.past ? a.q : {of: 'all'});
   const s = shown.status, first = worst(s), cut = !!s && !shown.at && Date.now() - shown.heard > old;
   document.title = `${first ? first.what + ' – ' : ''}${single ? named(a.more) : view.name} – Periplus`;
@@ -45,7 +47,7 @@ function draw() {
       h('nav', {class: 'nav', 'aria-label': 'Views'},
         Object.entries(views).map(([id, v]) => h('a', {href: to([id], v.past ? {at: a.q.at} : {}), 'aria-current': id === name ? 'page' : null}, v.name,
           id === 'now' && first && name !== 'now' ? [sign(loud(first)[0], 12), h('span', {class: 'hide'}, first.what)] : null))),
-      h('span', {class: 'push'}), when()),
+      search(s?.regions || []), when(), theme()),
     cut ? h('p', {class: 'cut', role: 'alert'}, sign('unknown'), ` Controller ${s.replica} does not answer. What stands here is as of ${clock(Number(s.atMs))}.`) : null,
     h('main', {id: 'main', tabindex: '-1', key: [name, ...a.more].join('/'), class: cut ? 'frozen' : null},
       s && (shown.fits || !shown.error) ? view.draw({shown, q: a.q, more: a.more}) : h('p', {class: 'bar', role: 'status'}, shown.error ? `No answer: ${shown.error}` : 'Loading …')),
@@ -57,6 +59,15 @@ function draw() {
   }
   last = here;
 }
+
+// The address says which page is shown, so the link that skips the header must not change it.
+document.querySelector('.skip')?.addEventListener('click', e => {
+  e.preventDefault();
+  document.getElementById('main')?.focus();
+});
+const wanted = sessionStorage.getItem('wanted'); // before the sign-in
+sessionStorage.removeItem('wanted');
+if (wanted) history.replaceState(null, '', wanted);
 
 onResize(draw);
 onAnswer(draw);

@@ -15,3 +15,6 @@ export const copy = (name, text) => h('button', {type: 'button', onclick: (/** @
 
 /** @param {string} text */
 export const command = text => h('p', {class: 'command'}, h('code', {}, text), copy('Copy', () => text));
+
+/** word makes a text one word for a shell: it may come from a link that somebody else made. @param {string} text */
+export const word = text => /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replace(/\p{Cc}/gu, ' ').replace(/['\\]/g, "'\\$&'")}'`;

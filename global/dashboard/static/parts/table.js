@@ -18,7 +18,7 @@ const head = ([text, looks = '']) => h('th', {scope: 'col', class: looks.replace
 export const table = (name, columns, rows, looks = 'list') => frame(name, looks, columns.map(head), rows);
 
 /** frame is a table with heads of its own. @param {string} name @param {string} looks @param {import('../dom.js').Kid} heads @param {import('../dom.js').Kid} rows */
-export const frame = (name, looks, heads, rows) => h('div', {class: 'scroll', tabindex: '0', role: 'region', 'aria-label': name},
+export const frame = (name, looks, heads, rows) => h('div', {class: 'scroll', tabindex: '0', role: 'group', 'aria-label': name},
   h('table', {class: looks}, h('thead', {}, h('tr', {}, heads)), h('tbody', {}, rows)));
 
 /** @param {import('../dom.js').Kid} content @param {string} [looks] */

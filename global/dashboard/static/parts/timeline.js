@@ -96,7 +96,7 @@ function lanesOf(a, events, top) {
     return [h('text', {x: 0, y: y + 4}, name), h('line', {class: 'axis', x1: a.left, x2: a.right, y1: y + lane / 2, y2: y + lane / 2}), mine.map((e, k) => {
       const x = place(a, Number(e.atMs)), text = e.author ? `${e.text} – ${e.author.split('/').pop()}` : e.text, long = text.length * 6.1 + 24;
       const after = long < (k + 1 < mine.length ? place(a, Number(mine[k + 1].atMs)) : a.right + 140) - x, ahead = long < x - (k ? place(a, Number(mine[k - 1].atMs)) : a.left);
-      return h('g', {class: looks[/** @type {keyof typeof looks} */ (by)], 'aria-label': `${clock(Number(e.atMs))} ${text}`}, h('title', {}, `${clock(Number(e.atMs))}  ${text}`),
+      return h('g', {role: 'img', class: looks[/** @type {keyof typeof looks} */ (by)], 'aria-label': `${clock(Number(e.atMs))} ${text}`}, h('title', {}, `${clock(Number(e.atMs))}  ${text}`),
         h('path', {d: shapes[by], transform: `translate(${x} ${y})`, fill: by === 'mesh' ? 'var(--paper)' : 'currentColor', stroke: 'currentColor', 'stroke-width': 1.4}),
         after || ahead ? h('text', {x: after ? x + 10 : x - 10, y: y + 4, 'text-anchor': after ? null : 'end'}, text) : null);
     })];
@@ -112,7 +112,7 @@ export function timeline(shown, minutes) {
   /** @type {Axis} */
   const a = {from, to: from + minutes * 60000, left: w < 700 ? 90 : 132, right: w - 150, step: series.stepMs};
   const lines = (/** @type {(r: RegionSeries) => (number | 'NaN')[]} */ of) => regions.map(r => ({name: r.region, values: known(of(r))}));
-  const second = tall + gap, third = second + flat + gap, axis = third + tall + gap, every = (minutes > 30 ? 10 : 3) * 60000;
+  const second = tall + gap, third = second + flat + gap, axis = third + tall + gap, every = (minutes > 30 ? minutes / 6 : 3) * (w < 700 ? 3 : 1) * 60000;
   const marks = Array.from({length: 8}, (_, i) => (Math.ceil(from / every) + i) * every).filter(t => t < a.to - every / 3);
   const at = (/** @type {MouseEvent} */ e) => from + (e.clientX - /** @type {Element} */ (e.currentTarget).getBoundingClientRect().left - a.left) / (a.right - a.left) * (a.to - from);
   return h('svg', {class: 'time', 'data-size': 'time', after: watch, height: axis + 14 + lanes.length * lane + 2, role: 'group', 'aria-label': `The last ${minutes} minutes: graphs, and what changed`,

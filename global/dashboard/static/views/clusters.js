@@ -84,7 +84,7 @@ function late(list) {
 function proxies(list, chosen) {
   const whole = list.reduce((n, c) => n + (c.proxies || 0), 0) <= many, of = list.some(c => c.cluster.id === chosen) ? chosen || '' : '';
   const a = list.length && (whole || of) ? ask('MeshService/ListProxies', {cluster: of}, 5000) : null;
-  const choice = h('label', {class: 'inline'}, 'in ', h('select', {value: of, onchange: (/** @type {any} */ e) => go({cluster: e.target.value})},
+  const choice = h('label', {class: 'inline'}, 'in ', h('select', {name: 'cluster', value: of, onchange: (/** @type {any} */ e) => go({cluster: e.target.value})},
     h('option', {value: ''}, whole ? 'all clusters' : 'choose one'), list.map(c => h('option', {value: c.cluster.id}, c.cluster.id))));
   return section('late', 'Proxies out of date', [choice, a ? seen(a) : null], [a?.data ? late(a.data.items || []) : null, command(`periplus proxy-status${of ? ` --cluster ${of}` : ''}`)]);
 }

@@ -1,12 +1,12 @@
 // Now: what is wrong, whom it hurts, where the traffic goes, and what changed before.
 import {h} from '../dom.js';
-import {go, link, moment} from '../address.js';
+import {go, link, minutesOf, moment} from '../address.js';
 import {clock, hour, span} from '../format.js';
 import {bands} from '../parts/bands.js';
 import {command, copy} from '../parts/command.js';
 import {page} from '../parts/figures.js';
 import {matrix} from '../parts/matrix.js';
-import {pick} from '../parts/pick.js';
+import {pick, pickLength} from '../parts/pick.js';
 import {loud, sign} from '../parts/signs.js';
 import {timeline} from '../parts/timeline.js';
 
@@ -49,7 +49,7 @@ function verdict(c) {
 /** @param {Context} c */
 export default function now(c) {
   const s = /** @type {import('../api.js').Status} */ (c.shown.status), first = s.troubles?.[0], table = c.q.as === 'table', service = c.shown.service;
-  const offer = service || first?.service || s.passed?.service, at = Number(s.atMs), wide = c.q.last === '60';
+  const offer = service || first?.service || s.passed?.service, at = Number(s.atMs);
   return [
     verdict(c),
     first?.command ? command(first.command) : null,
@@ -63,7 +63,7 @@ export default function now(c) {
       h('div', {class: 'bar'}, h('h2', {id: 'h-time'}, 'What changed', service ? ` around ${service}` : ''), h('span', {class: 'quiet'}, 'Click on a moment: the whole page shows it.'),
         h('span', {class: 'push steps'}, h('button', {type: 'button', onclick: () => go({at: moment(at - minute)})}, '← 1 min'),
           h('button', {type: 'button', disabled: !c.shown.at, onclick: () => go({at: at + minute < Date.now() ? moment(at + minute) : null})}, '1 min →'),
-          pick('Length', [['15 min', !wide, {last: null}], ['1 h', wide, {last: '60'}]]))),
-      c.shown.series ? timeline(c.shown, wide ? 60 : 15) : h('p', {class: 'quiet'}, `Reading what led up to ${clock(at)} …`)),
+          pickLength(c.q))),
+      c.shown.series ? timeline(c.shown, minutesOf(c.q)) : h('p', {class: 'quiet'}, `Reading what led up to ${clock(at)} …`)),
   ];
 }

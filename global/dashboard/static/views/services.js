@@ -86,7 +86,7 @@ function calls(a, q) {
 
 /** @param {Query} q @param {import('../api.js').Region[]} regions */
 const filters = (q, regions) => [
-  h('label', {class: 'inline'}, 'Region ', h('select', {value: q.region || '', onchange: (/** @type {any} */ e) => go({region: e.target.value})},
+  h('label', {class: 'inline'}, 'Region ', h('select', {name: 'region', value: q.region || '', onchange: (/** @type {any} */ e) => go({region: e.target.value})},
     h('option', {value: ''}, 'all'), regions.map(r => h('option', {value: r.name}, r.name)))),
   pick('Which', [['All', q.trouble !== '1', {trouble: null}], ['In trouble', q.trouble === '1', {trouble: '1'}]]),
 ];
@@ -98,7 +98,7 @@ export default function services({shown, q}) {
   const a = ask('TrafficService/ListServiceLoads', question, whole && count > few ? 6000 : 2000);
   return [
     h('div', {class: 'bar top'}, h('h1', {}, 'Services'), h('span', {class: 'quiet count'}, `${count} in ${regions.length} regions`),
-      h('input', {type: 'search', placeholder: 'Filter', 'aria-label': 'Filter services', value: q.text || '', oninput: (/** @type {any} */ e) => go({text: e.target.value})}),
+      h('input', {type: 'search', name: 'text', placeholder: 'Filter', 'aria-label': 'Filter services', value: q.text || '', oninput: (/** @type {any} */ e) => go({text: e.target.value})}),
       drawn ? null : filters(q, regions), seen(a), h('span', {class: 'push'}, pick('Show as', [['List', !drawn, {as: null}], ['Graph', drawn, {as: 'graph'}]]))),
     drawn ? calls(a, q) : list(a, q),
   ];
