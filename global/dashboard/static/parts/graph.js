@@ -122,7 +122,7 @@ function wires(calls, lines, boxOf, l) {
 
 /** A box of one service. @param {Item} i @param {Choice} c */
 const service = (i, {text}) => [
-  h('a', {class: 'title' + (text && !i.id.includes(text) ? ' faint' : ''), href: page(i.id), ...pointing(i.id)}, mark(i.f.state, 12),
+  h('a', {class: 'title' + (text && !i.id.includes(text) ? ' faint' : ''), href: page(i.id), ...pointing(i.id)}, mark(i.f.state),
     h('b', {class: 'name'}, i.name, h('span', {class: 'quiet'}, '.', i.space)), h('span', {class: 'quiet push'}, i.f.known ? rate(i.f.rate) : '?')),
   h('p', {class: 'small quiet of'}, !i.f.known ? 'not heard' : [h('span', {class: i.f.lost > lossy ? 'bad' : ''}, `${percent(i.f.lost)} not answered`),
     i.f.p99 ? h('span', {title: 'Slowest 1 %'}, ms(i.f.p99)) : null]),
@@ -135,7 +135,7 @@ function namespace(b, {text, open}) {
   return [
     h('button', {type: 'button', class: 'title', 'aria-expanded': String(b.rows.length === b.items.length), onclick: turn}, h('b', {}, b.id),
       h('span', {class: 'quiet'}, b.items.length), h('span', {class: 'quiet push'}, rate(b.rate))),
-    b.rows.map(i => h('a', {key: i.id, href: page(i.id), ...pointing(i.id), class: looks(i)}, mark(i.f.state, 12), h('span', {class: 'name'}, i.name),
+    b.rows.map(i => h('a', {key: i.id, href: page(i.id), ...pointing(i.id), class: looks(i)}, mark(i.f.state), h('span', {class: 'name'}, i.name),
       h('span', {class: 'push'}, i.f.known ? rate(i.f.rate) : '?'))),
   ];
 }

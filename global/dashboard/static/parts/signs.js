@@ -39,10 +39,11 @@ const known = name => states[name] || ['unknown', name];
 /** @param {string} name */
 export const state = name => status(...known(name));
 
-/** mark is a state where there is no room for its word. @param {string} name @param {number} size */
-export function mark(name, size) {
+/** mark is a state where there is no room for its word. @param {string} name */
+export function mark(name) {
   const [level, word] = known(name);
-  return h('span', {class: `status ${level}`, title: word}, sign(level, size), h('span', {class: 'hide'}, word));
+  // A list has hundreds of good marks, so those are a background and no drawing.
+  return level === 'good' ? h('span', {class: 'well', role: 'img', title: word}) : h('span', {class: `status ${level}`, role: 'img', title: word}, sign(level, 12));
 }
 
 /**
