@@ -19,6 +19,7 @@ REAL := harness examples dashboard released kube etcd oracle grpc prometheus rea
 RELEASE := 90dea64
 STATICCHECK := honnef.co/go/tools/cmd/staticcheck@v0.8.2
 TYPESCRIPT := typescript@5.9
+AXE := axe-core@4.11
 
 # What counts the tests, and where it keeps the counts of each part.
 TALLY := .cache/tally
@@ -70,8 +71,9 @@ real-tests: $(TALLY) # a test whose component is still being built waits for it
 	$(GO) build -o .cache/bin/ ./cmd/...
 	@set -o pipefail; PERIPLUS_BIN=$(CURDIR)/.cache/bin $(GO) test -vet=off -json -count 1 -p 3 -timeout 40m $(REAL:%=./integration/%/...) | $(TALLY) -v .cache/real.tally
 
-browser-deps: ## Debian's Chromium, for the test of the dashboard; where it cannot be had that test says so and is skipped
+browser-deps: ## Debian's Chromium and axe-core, for the test of the dashboard; where it cannot be had that test says so and is skipped
 	@command -v chromium >/dev/null 2>&1 || { [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null && (apt-get update -qq; apt-get install -y -qq chromium) >/dev/null 2>&1; } || echo 'chromium is not there and could not be installed: the browser test will be skipped'
+	@test -d .cache/node_modules/axe-core || npm install --silent --no-save --prefix .cache $(AXE) || echo 'axe-core could not be had: its test will be skipped'
 
 fuzz: ## every fuzz target for FUZZTIME
 	@set -e; for package in $$($(GO) list ./...); do \
@@ -88,7 +90,8 @@ generate: ## the code of api/, with protoc and its Go plugins
 	cd api && protoc -I . --go_out=. --go_opt=paths=source_relative --go-grpc_out=. --go-grpc_opt=paths=source_relative \
 	  periplus/v1/mesh.proto periplus/v1/agent.proto periplus/v1/workload.proto periplus/v1/peer.proto
 	protoc -I . --go_out=. --go_opt=paths=source_relative internal/policy/gatewaypb/gateway.proto
-	cd api && protoc -I . --go_out=. --go_opt=paths=source_relative --connect-go_out=. --connect-go_opt=paths=source_relative periplus/v1/admin.proto
+	cd api && protoc -I . --go_out=. --go_opt=paths=source_relative --connect-go_out=. --connect-go_opt=paths=source_relative \
+	  periplus/v1/admin.proto periplus/v1/forecast.proto periplus/v1/rollout.proto
 
 clean:
 	rm -rf bin .cache

@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -16,6 +15,7 @@ import (
 	"github.com/periplus-mesh/periplus/global"
 	"github.com/periplus-mesh/periplus/global/dashboard"
 	"github.com/periplus-mesh/periplus/global/pki"
+	"github.com/periplus-mesh/periplus/internal/mesh"
 )
 
 const plane, replica = "periplus.global", "controller"
@@ -46,7 +46,7 @@ func start(t testing.TB, change func(*global.Config)) *controller {
 	}
 	c.config = global.Config{
 		ID: replica, Region: "eu-west", DataDir: filepath.Join(c.dir, "data"), PKI: issuer, Log: log, Metrics: prometheus.NewRegistry(),
-		Dashboard: dashboard.Handler(), Bootstrap: true, InMemory: true,
+		Dashboard: dashboard.Handler(), Bootstrap: true, InMemory: true, Store: new(mesh.Store),
 	}
 	for _, to := range []*net.Listener{&c.config.MeshListener, &c.config.RaftListener, &c.config.AdminListener, &c.config.DashboardListener} {
 		if *to, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
@@ -68,16 +68,10 @@ func start(t testing.TB, change func(*global.Config)) *controller {
 			t.Error(err)
 		}
 	})
-	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		response, err := http.Get(c.url + "/ready")
-		if err == nil {
-			response.Body.Close()
-			if response.StatusCode == http.StatusOK {
-				return c
-			}
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the controller is not ready: %v", err)
-		}
+	select {
+	case <-c.config.Store.Ready():
+	case <-time.After(30 * time.Second):
+		t.Fatal("the controller is not ready")
 	}
+	return c
 }

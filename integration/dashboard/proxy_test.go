@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/periplus-mesh/periplus/integration/browser"
 )
 
 // A reverse proxy names itself in Origin and the dashboard in Host. Browsers say over TLS that the request is the page's own;
@@ -17,7 +19,7 @@ func TestBehindAReverseProxy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := openBrowser(t)
+	b := browser.Start(t)
 	for name, c := range map[string]struct {
 		drops string
 		plain bool // the page asks again and again, instead of listening to a stream
@@ -32,12 +34,12 @@ func TestBehindAReverseProxy(t *testing.T) {
 				}
 			}})
 			defer proxy.CloseClientConnections()
-			p := b.page(t)
-			p.open(proxy.URL + "/#/now")
-			p.until("the page is live", `document.querySelector(".when .dot")`)
-			p.eval(nil, `shown = document.querySelector(".when b").textContent`)
-			p.until("the page goes on", `document.querySelector(".when b").textContent !== shown && document.querySelector(".when .dot")`)
-			p.quiet()
+			p := b.Page(t)
+			p.Open(proxy.URL + "/#/now")
+			p.Until("the page is live", `document.querySelector(".when .dot")`)
+			p.Eval(nil, `shown = document.querySelector(".when b").textContent`)
+			p.Until("the page goes on", `document.querySelector(".when b").textContent !== shown && document.querySelector(".when .dot")`)
+			p.Quiet()
 			if got := plain.Load(); got != c.plain {
 				t.Errorf("plain requests for the status: %v, want %v", got, c.plain)
 			}

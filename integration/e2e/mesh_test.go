@@ -271,10 +271,15 @@ func (m *mesh) tryApply(ctx context.Context, documents string) error {
 	return err
 }
 
+// document is a policy of the shop.
+func document(kind, name, spec string) string {
+	return fmt.Sprintf("apiVersion: %s/v1\nkind: %s\nmetadata: {name: %s, namespace: shop}\nspec:\n%s\n", model.TypeOfPolicy(model.PolicyKind(kind)).Group, kind, name, spec)
+}
+
 // withPolicy applies a policy for the length of the test.
 func (m *mesh) withPolicy(t *testing.T, kind, name, spec string) {
 	t.Helper()
-	m.apply(t, fmt.Sprintf("apiVersion: %s/v1\nkind: %s\nmetadata: {name: %s, namespace: shop}\nspec:\n%s\n", model.TypeOfPolicy(model.PolicyKind(kind)).Group, kind, name, spec))
+	m.apply(t, document(kind, name, spec))
 	t.Cleanup(func() {
 		within(t, 10*time.Second, "policy deleted", func() error {
 			_, err := m.client.Policies.DeletePolicy(context.Background(), connect.NewRequest(&pb.DeletePolicyRequest{Kind: kind, Namespace: "shop", Name: name}))

@@ -151,12 +151,12 @@ func TestAuthorization(t *testing.T) {
 
 func TestBadPolicyIsRefusedAndChangesNothing(t *testing.T) {
 	apply := exec.Command(running.binary, "policy", "apply", "-f", "-", "--context", "up")
-	apply.Stdin = strings.NewReader("apiVersion: networking.istio.io/v1\nkind: VirtualService\nmetadata: {name: bad, namespace: shop}\nspec:\n  hosts: [catalog]\n  http:\n  - route: [{destination: {host: catalog}}]\n    delegate: {name: other}\n")
+	apply.Stdin = strings.NewReader("apiVersion: networking.istio.io/v1\nkind: VirtualService\nmetadata: {name: bad, namespace: shop}\nspec:\n  hosts: [catalog]\n  http:\n  - route: [{destination: {host: catalog}}]\n    timeout: 99999h\n")
 	output, err := apply.CombinedOutput()
 	if err == nil || apply.ProcessState.ExitCode() != 65 {
 		t.Errorf("exit code %d, want 65", apply.ProcessState.ExitCode())
 	}
-	for _, want := range []string{"<stdin>:8", "spec.http[0].delegate", "not supported"} {
+	for _, want := range []string{"<stdin>:8", "spec.http[0].timeout", "is longer than"} {
 		if !strings.Contains(string(output), want) {
 			t.Errorf("%q does not name %q", output, want)
 		}

@@ -27,7 +27,7 @@ const prefix = "127.49"
 
 // Most examples run in the order of their names. First come those that make what others need, last those that take away.
 var (
-	first = []string{"up", "status", "global run", "global join", "global leave", "policy apply", "workload register"}
+	first = []string{"up", "status", "global run", "global join", "global leave", "policy apply", "policy rollout status", "policy revert", "workload register"}
 	last  = []string{"policy delete", "workload deregister", "cluster remove", "global recover", "config delete-context", "down"}
 )
 
@@ -151,7 +151,7 @@ func (u *user) examples(all map[string]string, words ...string) {
 		u.t.Fatalf("commands of %q: %v", path, err)
 	}
 	for line := range strings.Lines(string(children)) {
-		if name, _, ok := strings.Cut(line, "\t"); ok && name != "help" && name != "completion" {
+		if name, _, ok := strings.Cut(line, "\t"); ok && name[0] != '-' && name != "help" && name != "completion" {
 			u.examples(all, append(words, name)...)
 		}
 	}

@@ -1,4 +1,5 @@
-package dashboard
+// Package browser opens pages in a real Chromium, for tests.
+package browser
 
 import (
 	"bufio"
@@ -15,8 +16,8 @@ import (
 
 const patience = 30 * time.Second
 
-// browser is a headless Chromium, driven through its pipe: the Chrome DevTools Protocol, a NUL after each message.
-type browser struct {
+// Browser is a headless Chromium, driven through its pipe: the Chrome DevTools Protocol, a NUL after each message.
+type Browser struct {
 	write *os.File
 
 	mu      sync.Mutex // of what follows
@@ -41,8 +42,8 @@ type message struct {
 	Error          *struct{ Message string }
 }
 
-// openBrowser starts one that asks nobody but the pages' own servers, and ends with the test.
-func openBrowser(t testing.TB) *browser {
+// Start starts one that asks nobody but the pages' own servers, and ends with the test.
+func Start(t testing.TB) *Browser {
 	t.Helper()
 	program, err := exec.LookPath("chromium")
 	if err != nil {
@@ -56,15 +57,18 @@ func openBrowser(t testing.TB) *browser {
 	if err != nil {
 		t.Fatal(err)
 	}
-	running := exec.Command(program, "--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+	running := exec.Command(program, "--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
 		"--disable-component-update", "--disable-sync", "--hide-scrollbars", "--user-data-dir="+t.TempDir(), "--remote-debugging-pipe", "about:blank")
+	if os.Geteuid() == 0 { // Chromium has no sandbox for root
+		running.Args = append(running.Args, "--no-sandbox")
+	}
 	running.ExtraFiles = []*os.File{theirs, answers}
 	if err := running.Start(); err != nil {
 		t.Fatal(err)
 	}
 	theirs.Close()
 	answers.Close()
-	b := &browser{write: write, waiting: map[int]chan message{}, trouble: map[string][]string{}}
+	b := &Browser{write: write, waiting: map[int]chan message{}, trouble: map[string][]string{}}
 	go b.listen(read)
 	t.Cleanup(func() {
 		if _, err := b.call("", "Browser.close", nil); err != nil {
@@ -77,7 +81,7 @@ func openBrowser(t testing.TB) *browser {
 	return b
 }
 
-func (b *browser) listen(from *os.File) {
+func (b *Browser) listen(from *os.File) {
 	for in := bufio.NewReaderSize(from, 1<<20); ; {
 		text, err := in.ReadBytes(0)
 		var m message
@@ -107,7 +111,7 @@ func (b *browser) listen(from *os.File) {
 var errEnded = errors.New("the browser has ended")
 
 // call sends a command and waits for its result.
-func (b *browser) call(session, method string, params any) (json.RawMessage, error) {
+func (b *Browser) call(session, method string, params any) (json.RawMessage, error) {
 	answer := make(chan message, 1)
 	b.mu.Lock()
 	if b.waiting == nil {
@@ -139,31 +143,32 @@ func (b *browser) call(session, method string, params any) (json.RawMessage, err
 	}
 }
 
-// page is one tab.
-type page struct {
-	*browser
+// Page is one tab.
+type Page struct {
+	*Browser
 	t       testing.TB
 	session string
 }
 
 type fields map[string]any
 
-func (b *browser) page(t testing.TB) *page {
+// Page opens a tab.
+func (b *Browser) Page(t testing.TB) *Page {
 	t.Helper()
 	var target struct{ TargetID, SessionID string }
-	p := &page{browser: b, t: t}
+	p := &Page{Browser: b, t: t}
 	p.into(&target, "Target.createTarget", fields{"url": "about:blank"})
 	p.into(&target, "Target.attachToTarget", fields{"targetId": target.TargetID, "flatten": true})
 	p.session = target.SessionID
 	for _, domain := range []string{"Page", "Runtime", "Audits"} {
 		p.do(domain+".enable", nil)
 	}
-	p.size(1440, 1000)
+	p.Size(1440, 1000)
 	return p
 }
 
 // into calls and reads the result.
-func (p *page) into(result any, method string, params any) {
+func (p *Page) into(result any, method string, params any) {
 	p.t.Helper()
 	got, err := p.call(p.session, method, params)
 	if err == nil && result != nil {
@@ -174,23 +179,25 @@ func (p *page) into(result any, method string, params any) {
 	}
 }
 
-func (p *page) do(method string, params any) {
+func (p *Page) do(method string, params any) {
 	p.t.Helper()
 	p.into(nil, method, params)
 }
 
-func (p *page) size(width, height int) {
+// Size sets that of the window, in CSS pixels.
+func (p *Page) Size(width, height int) {
 	p.t.Helper()
 	p.do("Emulation.setDeviceMetricsOverride", fields{"width": width, "height": height, "deviceScaleFactor": 1, "mobile": false})
 }
 
-func (p *page) open(address string) {
+// Open goes to an address.
+func (p *Page) Open(address string) {
 	p.t.Helper()
 	p.do("Page.navigate", fields{"url": address})
 }
 
-// eval runs JavaScript on the page and reads its value, or that of its promise.
-func (p *page) eval(result any, script string) {
+// Eval runs JavaScript on the page and reads its value, or that of its promise.
+func (p *Page) Eval(result any, script string) {
 	p.t.Helper()
 	var got struct {
 		Result           struct{ Value json.RawMessage }
@@ -207,22 +214,23 @@ func (p *page) eval(result any, script string) {
 	}
 }
 
-// until waits until a script's value is true.
-func (p *page) until(what, script string) {
+// Until waits until a script's value is true.
+func (p *Page) Until(what, script string) {
 	p.t.Helper()
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		holds := false
-		if p.eval(&holds, "!!("+script+")"); holds {
+		var got struct{ Result struct{ Value bool } }
+		answer, err := p.call(p.session, "Runtime.evaluate", fields{"expression": "!!(" + script + ")"}) // fails while one page replaces another
+		if err == nil && json.Unmarshal(answer, &got) == nil && got.Result.Value {
 			return
 		}
 	}
 	text := ""
-	p.eval(&text, "document.body.innerText")
+	p.Eval(&text, "document.body.innerText")
 	p.t.Fatalf("never: %s; the page says:\n%s", what, text)
 }
 
-// picture is what the window shows, as PNG.
-func (p *page) picture() []byte {
+// Picture is what the window shows, as PNG.
+func (p *Page) Picture() []byte {
 	p.t.Helper()
 	var got struct{ Data string }
 	p.into(&got, "Page.captureScreenshot", fields{"format": "png"})
@@ -233,8 +241,8 @@ func (p *page) picture() []byte {
 	return data
 }
 
-// quiet fails the test if the page threw something, or asked for what its policy forbids.
-func (p *page) quiet() {
+// Quiet fails the test if the page threw something, or asked for what its policy forbids.
+func (p *Page) Quiet() {
 	p.t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
