@@ -72,6 +72,9 @@ policy VirtualService shop r {"Hosts":[{"Namespace":"shop","Name":"catalog"}],"H
 	if sum := <-ended; sum.failed() > 0 || sum.Answers["one"] < 1000 {
 		t.Errorf("%d calls were answered, and failed: %v", sum.Answers["one"], sum.Errors)
 	}
+	if n := strings.Count(c.Log(), `"ClusterResource" has been removed`); n > 10 {
+		t.Errorf("%d times a cluster was taken from a client that still asked for it", n)
+	}
 }
 
 // crowd answers once as many calls are open as it waits for.

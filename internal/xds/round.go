@@ -1,6 +1,8 @@
 package xds
 
 import (
+	"bytes"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -281,11 +283,27 @@ func (s *ServerSession[S]) release(k kind, name string) {
 // remove adds what the client has and what is gone.
 func (s *ServerSession[S]) remove(row *step, sub *subscription, response *Response) {
 	state := s.stateOf(row.Kind)
+	var left []string
 	for _, name := range sorted(sub.removals) {
-		if _, exists := s.catalog.Get(state, row.Type(), name); !exists && s.has(row.Kind, name) {
+		switch _, exists := s.catalog.Get(state, row.Type(), name); {
+		case exists || !s.has(row.Kind, name):
+		case row.Kind == clusters && s.letsGo(name):
+			left = append(left, name)
+		default:
 			response.Removed = append(response.Removed, name)
 			sub.forget(name)
 		}
 	}
-	sub.removals, sub.kept = nil, nil
+	sub.removals = left
+	maps.DeleteFunc(sub.kept, func(name string, _ Resource) bool { return !slices.Contains(left, name) })
+}
+
+// letsGo tells whether the client will unsubscribe from a cluster by itself: it asks for clusters by name, as gRPC does, and none of its
+// routes names the cluster. gRPC acknowledges routes before it uses them, so a removal would fail the calls that took the old route.
+func (s *ServerSession[S]) letsGo(cluster string) bool {
+	if s.delta || s.types[clusters].wildcard || s.types[routes] == nil {
+		return false
+	}
+	all := s.everything(Route, s.types[routes])
+	return len(all) > 0 && !slices.ContainsFunc(all, func(r Resource) bool { return bytes.Contains(r.Body(), []byte(cluster)) })
 }
