@@ -288,6 +288,14 @@ func (m *mesh) withPolicy(t *testing.T, kind, name, spec string) {
 			}
 			return err
 		})
+		if kind == "AuthorizationPolicy" { // else the first requests of the next test are refused
+			within(t, 10*time.Second, "no sidecar has the policy", func() error {
+				if have := m.having(t, "policy["+name+"]"); len(have) > 0 {
+					return fmt.Errorf("%v have", have)
+				}
+				return nil
+			})
+		}
 	})
 }
 

@@ -42,7 +42,7 @@ func objects() []mesh.Object {
 		},
 		&mesh.PolicyRevision{
 			Revision: 1, Kind: mesh.KindDestinationRule, Namespace: "shop", Name: "p", Operation: "apply", Author: "ann", AtMillis: 5,
-			Digest: "d", Chain: "c", Source: []byte("kind: x"),
+			Digest: "d", Chain: "c", Source: []byte("kind: x"), Rollout: []byte("r"),
 		},
 		&mesh.Federation{TrustDomain: domain, Cluster: "eu-west", Sequence: 9, Bundle: []byte("{}"), Signature: []byte("s"), Chain: [][]byte{{1}, {2}},
 			EndpointURL: "https://spire.example:8443", EndpointID: spiffeid.RequireFromPath(domain, "/spire/server")},

@@ -74,8 +74,8 @@ func FuzzViewOf(f *testing.F) {
 			if err != nil {
 				continue
 			}
-			if again, err := v.Declared().canonical(); err != nil || again != v.Workload {
-				t.Fatalf("%q: %q, %v", v.Workload, again, err)
+			if again := v.Declared().JSON(); again != v.Workload {
+				t.Fatalf("%q: %q", v.Workload, again)
 			}
 		}
 	})

@@ -220,10 +220,7 @@ func TestWarningsHaveAFormThatStays(t *testing.T) {
 		{Code: "RouteHidden", Kind: "VirtualService", Namespace: "shop", Name: "b", Field: "spec.http[1]", Message: "Never used."},
 	}
 	var said strings.Builder
-	for _, f := range findings {
-		all[0].locate(f)
-	}
-	warn(&said, findings)
+	all[0].warn(&said, findings)
 	const want = "Warning: rule.yaml:6: spec.host: No cluster has it. [HostNotFound]\nWarning: virtualservice shop/b: spec.http[1]: Never used. [RouteHidden]\n"
 	if said.String() != want {
 		t.Errorf("got\n%swant\n%s", said.String(), want)
