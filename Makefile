@@ -13,7 +13,7 @@ export GOFLAGS := $(strip $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false '-toole
 # The tests with real components and processes, without the race detector; three at a time, for each has addresses of its
 # own and mostly waits, but not beside those of 'up', whose loads would be late. Those that need what takes longest to build
 # come last. Never from the cache of test results (-count 1): it does not see the programs that they start.
-REAL := harness examples dashboard released kube etcd oracle grpc prometheus realdeps spire envoy
+REAL := harness examples dashboard released kube pods etcd oracle grpc prometheus realdeps spire envoy
 
 # Files that were added since this commit are held to more than the others.
 RELEASE := 90dea64

@@ -68,6 +68,8 @@ func checkCluster(s *config.Settings) error {
 		return errTransportSocket
 	case s.Discovery == config.StrictDNS:
 		return errNames
+	case s.Discovery == config.OriginalDestination:
+		return errors.New("type: ORIGINAL_DST is not supported by a gateway")
 	}
 	return nil
 }

@@ -31,6 +31,12 @@ type Config struct {
 	TCPOutbound bool
 	// Inbound are the ports that the workload serves.
 	Inbound []Inbound
+	// InterceptPort is where the rules of package intercept send connections to the application; 0: there are no such rules. With them
+	// OutboundPort is on loopback and takes all that the application sends, and an inbound port's EndpointPort is the one that clients dial.
+	InterceptPort uint16
+	// DNSPort is where those rules send the application's questions to Nameservers; 0: they send none.
+	DNSPort     uint16
+	Nameservers []netip.Addr
 	// Ingress makes it a gateway at the edge: it has no workload, and takes what Gateways that select its Labels say.
 	Ingress bool
 	// Ports are where a gateway listens for a port of Gateways; it is the port itself for those that are not there.
@@ -82,7 +88,8 @@ type Config struct {
 	LogLevel *slog.LevelVar
 	Metrics  *prometheus.Registry // nil: one of its own
 
-	plane spiffeid.TrustDomain // ControlPlane, parsed
+	plane     spiffeid.TrustDomain // ControlPlane, parsed
+	loopbacks []netip.Addr         // to which connections are redirected
 }
 
 // Inbound is a port that the workload serves.
@@ -131,6 +138,8 @@ func (c *Config) required() (err error) {
 		return errors.New("workload socket is required: without identity there is no mTLS")
 	case c.Ingress && (c.OutboundPort != 0 || c.TCPOutbound || len(c.Inbound) > 0):
 		return errors.New("a gateway has no workload, and so no port for one")
+	case c.InterceptPort != 0 && (c.OutboundPort == 0 || c.OutboundPort == c.InterceptPort || c.Bind.IsLoopback() || c.Bind.IsUnspecified()):
+		return errors.New("interception needs an outbound port of its own, and as bind address that of the pod or machine")
 	case c.Agent == "" && len(c.Controllers) == 0:
 		return errors.New("an agent or a controller is required")
 	}

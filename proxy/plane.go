@@ -62,6 +62,9 @@ func (c *Config) node() (*corev3.Node, error) {
 		"NETWORK": c.Network, "BIND": c.Bind.String(), "OUTBOUND_PORT": float64(c.OutboundPort), "TCP_OUTBOUND": c.TCPOutbound, "VIRTUAL_HOSTS": true,
 		"LABELS": labels, "INBOUND": inbound,
 	}
+	if c.InterceptPort != 0 {
+		fields["INTERCEPT_PORT"], fields["IPV6"] = float64(c.InterceptPort), len(c.loopbacks) > 1
+	}
 	role := "sidecar"
 	if c.Ingress {
 		role = "ingress"

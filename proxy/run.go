@@ -74,6 +74,11 @@ func Run(ctx context.Context, c Config) error {
 	if err := c.validate(); err != nil {
 		return err
 	}
+	if c.InterceptPort != 0 {
+		if err := c.prepareInterception(); err != nil {
+			return err
+		}
+	}
 	// What the drain needs outlives ctx.
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
@@ -142,7 +147,9 @@ func newSidecar(life context.Context, c Config, source trust.Source) (*sidecar, 
 		return nil, fmt.Errorf("sidecar: %w", err)
 	}
 	buffers := &http1.Buffers{}
-	s.clusters = forward.NewClusters(forward.ClustersConfig{Source: source, Buffers: buffers, Certificates: s.certificates, Log: c.Log})
+	s.clusters = forward.NewClusters(forward.ClustersConfig{
+		Source: source, DialApplication: s.config.dialApplication, Buffers: buffers, Certificates: s.certificates, Log: c.Log,
+	})
 	s.builder.CheckListener = s.checkListener
 	s.in, s.out = s.half(life, buffers, own, record.Destination), s.half(life, buffers, own, record.Source)
 	return s, nil
@@ -197,6 +204,9 @@ func (s *sidecar) parts() []func(context.Context) error {
 				Announcement: &s.announcement, Status: &s.announced, Log: s.config.Log,
 			})
 		})
+	}
+	if s.config.DNSPort != 0 {
+		parts = append(parts, s.serveDNS)
 	}
 	if s.config.AdminListener != nil {
 		parts = append(parts, s.serveAdmin)

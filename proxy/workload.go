@@ -3,7 +3,6 @@ package proxy
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"time"
 
@@ -56,7 +55,7 @@ func (c *Config) askApp(ctx context.Context) error {
 
 func (c *Config) askPort(ctx context.Context, address string) error {
 	if c.HealthPath == "" {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		conn, err := c.dialApplication(ctx, "tcp", address)
 		if err == nil {
 			conn.Close()
 		}
@@ -67,7 +66,7 @@ func (c *Config) askPort(ctx context.Context, address string) error {
 		return err
 	}
 	request.Close = true
-	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	response, err := (&http.Transport{DisableKeepAlives: true, DialContext: c.dialApplication}).RoundTrip(request)
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,6 +29,8 @@ type SidecarOptions struct {
 	Inbound  int
 	Labels   []string // KEY=VALUE
 	Args     []string
+	// Through is a command that runs the sidecar's, such as nsenter with its arguments.
+	Through []string
 }
 
 // Sidecar is one that runs.
@@ -66,7 +69,8 @@ func (c *Cluster) Sidecar(o SidecarOptions) *Sidecar {
 	for _, label := range o.Labels {
 		args = append(args, "--label", label)
 	}
-	s.Process = realdeps.Run(m.t, "sidecar-"+o.Name, c.Binary(or(o.Account, account)), nil, append(args, o.Args...)...)
+	args = slices.Concat(o.Through, []string{c.Binary(or(o.Account, account))}, args, o.Args)
+	s.Process = realdeps.Run(m.t, "sidecar-"+o.Name, args[0], nil, args[1:]...)
 	m.MetricsURLs = append(m.MetricsURLs, "http://"+s.Admin+"/metrics")
 	s.AwaitReady()
 	return s

@@ -106,6 +106,9 @@ func (w *Workload) validate() error {
 	} else if w.Ingress || w.OutboundPort != 0 || w.TCPOutbound || len(w.Inbound) > 0 || w.GatewayPort != 0 {
 		return fmt.Errorf("BIND: missing; listeners need an address")
 	}
+	if w.InterceptPort != 0 && (w.OutboundPort == 0 || w.OutboundPort == w.InterceptPort) {
+		return fmt.Errorf("INTERCEPT_PORT: needs another port as OUTBOUND_PORT")
+	}
 	if len(w.Labels) > mesh.MaxLabels {
 		return fmt.Errorf("LABELS: %d, at most %d", len(w.Labels), mesh.MaxLabels)
 	}

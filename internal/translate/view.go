@@ -39,6 +39,10 @@ type Workload struct {
 	TCPOutbound bool              `json:"TCP_OUTBOUND,omitempty"`
 	Labels      map[string]string `json:"LABELS,omitempty"`
 	Inbound     []Inbound         `json:"INBOUND,omitempty"`
+	// InterceptPort is where connections to the application are redirected to, and says that the application's own are redirected to
+	// OutboundPort on loopback; 0: none are. IPv6: the machine has ::1.
+	InterceptPort uint16 `json:"INTERCEPT_PORT,omitempty"`
+	IPv6          bool   `json:"IPV6,omitempty"`
 	// VirtualHosts: the proxy takes each virtual host as a resource, and not all routes as one.
 	VirtualHosts bool `json:"VIRTUAL_HOSTS,omitempty"`
 	// Ingress says that a workload is a gateway at the edge. Ports are where it listens for a port of a Gateway, by its number; without

@@ -120,7 +120,7 @@ func (d *Door) locate(a *arrival) {
 		if original, ok := originalDestination(a.accepted, a.seen.Destination); ok && original != a.seen.Destination {
 			a.seen.Destination = original
 			if l.HandOff && d.config.Current != nil {
-				if other := d.config.Current.Latest().ListenerAt(original); other != nil {
+				if other := d.config.Current.Latest().ListenerAt(original); other != nil && other.Direction == l.Direction {
 					a.about.Listener = other
 				}
 			}

@@ -20,7 +20,8 @@ type Discovery uint8
 const (
 	EDS Discovery = iota
 	Static
-	StrictDNS // Endpoints hold host names in Endpoint.Host, resolved for each connection
+	StrictDNS           // Endpoints hold host names in Endpoint.Host, resolved for each connection
+	OriginalDestination // none: a TCP connection goes where its client dialled
 )
 
 // Settings is everything of a cluster but its endpoints.

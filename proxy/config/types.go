@@ -9,6 +9,7 @@ import (
 type Config struct {
 	Listeners map[string]*Listener
 	Addresses map[netip.AddrPort]*Listener // see [ByAddress]
+	Directory Directory
 	Routes    map[string]*RouteTable
 	Clusters  map[string]*Cluster
 	// Version counts the configs of one builder, from 1; 0: it was made otherwise. Touched are the clusters that came, went or
@@ -44,6 +45,9 @@ type Listener struct {
 	Direction Direction
 	// Virtual: it is not bound, and serves what a listener with HandOff gives it.
 	Virtual bool
+	// Names are those that DNS answers with the address. Outside: they are of a host that has another address outside of the mesh.
+	Names   []string
+	Outside bool
 	// OriginalDestination: a redirected connection is taken for one to where its client wanted to go. HandOff: the listener
 	// that has this address serves it, if there is one.
 	OriginalDestination, HandOff bool

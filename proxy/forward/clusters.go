@@ -26,6 +26,8 @@ type ClustersConfig struct {
 	Source trust.Source
 	// Dial connects; nil is net.Dialer's.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// DialApplication connects for the clusters that lead to the own application; nil is Dial.
+	DialApplication func(ctx context.Context, network, address string) (net.Conn, error)
 	// Buffers of upstream connections; nil: own ones.
 	Buffers *http1.Buffers
 	// Certificates are the files that clusters with ordinary TLS name; nil: those are read without a folder.

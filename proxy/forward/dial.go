@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync"
 	"time"
 
@@ -124,7 +125,11 @@ func (c *Cluster) dial(ctx context.Context, host *balance.Host) (up Upstream, er
 }
 
 func (c *Cluster) dialPlain(ctx context.Context, host *balance.Host) (net.Conn, error) {
-	plain, err := c.owner.config.Dial(ctx, "tcp", host.Address)
+	dial := c.owner.config.Dial
+	if own := c.owner.config.DialApplication; own != nil && strings.HasPrefix(c.Name, "inbound|") {
+		dial = own
+	}
+	plain, err := dial(ctx, "tcp", host.Address)
 	if err != nil {
 		return nil, err
 	}

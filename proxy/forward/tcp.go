@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -22,7 +23,7 @@ func (f *Forwarder) ServeTCP(ctx context.Context, conn net.Conn, permit authz.Pe
 	rec := f.record(conn, &c)
 	rec.Protocol, rec.Start = record.TCP, time.Now()
 	rec.Cluster = chooseTCP(t, rand.Uint64())
-	f.passTCP(ctx, conn, t, &rec)
+	f.passTCP(ctx, conn, c.Peer.Destination, t, &rec)
 	rec.Duration = time.Since(rec.Start)
 	f.observe(&rec)
 }
@@ -39,12 +40,15 @@ func chooseTCP(t *config.TCP, random uint64) string {
 	return ""
 }
 
-func (f *Forwarder) passTCP(ctx context.Context, conn net.Conn, t *config.TCP, rec *record.Record) {
+func (f *Forwarder) passTCP(ctx context.Context, conn net.Conn, dialled netip.AddrPort, t *config.TCP, rec *record.Record) {
 	cluster := f.config.Clusters.View().Cluster(rec.Cluster)
 	if cluster == nil {
 		rec.Flags |= record.NoCluster
 		conn.Close()
 		return
+	}
+	if cluster.Settings.Discovery == config.OriginalDestination {
+		cluster = cluster.at(dialled)
 	}
 	up, host, closed, flags := cluster.dialAny(ctx, int(max(t.MaxAttempts, 1)), &rec.Attempts)
 	call := Call{Host: host}
@@ -67,6 +71,20 @@ func (f *Forwarder) passTCP(ctx context.Context, conn net.Conn, t *config.TCP, r
 	if cause := context.Cause(ctx); reason == splice.Cancelled && cause != ctx.Err() {
 		rec.Details = cause.Error()
 	}
+}
+
+// at is the cluster with the one endpoint that a client dialled. An address that stands for a host outside of the mesh leads to that
+// host, so that a ServiceEntry for one port leaves the host's other ports as they are.
+func (c *Cluster) at(dialled netip.AddrPort) *Cluster {
+	e := config.Endpoint{Address: dialled, Weight: 1}
+	if host := c.owner.View().Config.Directory.Outside[dialled.Addr()]; host != "" {
+		e = config.Endpoint{Host: host, Port: dialled.Port(), Weight: 1}
+	}
+	one := *c.endpoints
+	one.Localities = []config.Locality{{Endpoints: []config.Endpoint{e}}}
+	out := &Cluster{Name: c.Name, Settings: c.Settings, TLS: c.TLS, owner: c.owner, refused: c.refused}
+	out.Set, out.hosts = newSet(&config.Cluster{Settings: c.Settings, Endpoints: &one}, nil)
+	return out
 }
 
 // dialAny tries hosts until one takes the connection; none of them twice, unless there is no other.

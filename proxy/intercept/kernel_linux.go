@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"syscall"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/binaryutil"
@@ -156,4 +157,13 @@ func inPrefix(p netip.Prefix, operation expr.CmpOp) []expr.Any {
 		&expr.Bitwise{SourceRegister: 1, DestRegister: 1, Len: bytes, Mask: mask, Xor: make([]byte, bytes)},
 		&expr.Cmp{Op: operation, Register: 1, Data: p.Masked().Addr().AsSlice()},
 	}
+}
+
+// MarkToApplication gives a socket the priority [ToApplication]; it is the Control of a dialer.
+func MarkToApplication(_, _ string, socket syscall.RawConn) error {
+	var refused error
+	err := socket.Control(func(fd uintptr) {
+		refused = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_PRIORITY, ToApplication)
+	})
+	return errors.Join(err, refused)
 }

@@ -2,7 +2,10 @@
 
 package intercept
 
-import "errors"
+import (
+	"errors"
+	"syscall"
+)
 
 var errSystem = errors.New("connections are intercepted on Linux only")
 
@@ -11,3 +14,6 @@ func (c *Config) Apply() error { return errSystem }
 
 // Remove takes the table back, which only Linux has.
 func Remove() error { return errSystem }
+
+// MarkToApplication marks a socket for the table, which only Linux has.
+func MarkToApplication(string, string, syscall.RawConn) error { return errSystem }

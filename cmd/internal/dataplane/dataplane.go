@@ -23,6 +23,7 @@ import (
 func Sidecar() *cobra.Command {
 	config := proxy.Config{}
 	var inbound []string
+	var redirected redirection
 	f := proxyFlags{config: &config}
 	command := &cobra.Command{
 		Use: "proxy", Aliases: []string{"sidecar"}, Short: "Run a sidecar",
@@ -30,6 +31,9 @@ func Sidecar() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			config.Idle = config.Weight == 0
 			return f.run(c.Context(), func() (err error) {
+				if err := redirected.configure(&config, inbound); err != nil {
+					return err
+				}
 				config.Inbound, err = ParseInbound(config.Service, inbound)
 				return err
 			})
@@ -42,7 +46,7 @@ func Sidecar() *cobra.Command {
 	flags.StringVar(&f.bind, "bind", "127.0.0.1", "address to listen on, and by which other sidecars reach this one")
 	flags.Uint16Var(&config.OutboundPort, "outbound-port", 15001, "port to which the workload sends its HTTP requests, whatever their authority")
 	flags.BoolVar(&config.TCPOutbound, "tcp-outbound", false, "also listen at --bind on the port of every TCP service")
-	flags.StringArrayVar(&inbound, "inbound", nil, "a port that the workload serves, PORT-NAME:SERVICE-PORT:PROTOCOL:SIDECAR-PORT=HOST:PORT of the application (repeatable)")
+	flags.StringArrayVar(&inbound, "inbound", nil, "a port that the workload serves, PORT-NAME:SERVICE-PORT:PROTOCOL:SIDECAR-PORT=HOST:PORT of the application; with --intercept PORT-NAME:SERVICE-PORT:PROTOCOL:APPLICATION-PORT (repeatable)")
 	flags.StringArrayVar(&f.labels, "label", nil, "KEY=VALUE label of the workload (repeatable)")
 	flags.Uint32Var(&config.Weight, "weight", 1, "share of the requests relative to other endpoints of the locality; 0: none")
 	flags.StringVar(&f.accessLog, "access-log", "", "'-' writes an access log to standard output")
@@ -51,6 +55,7 @@ func Sidecar() *cobra.Command {
 		&config.Cluster, &config.Network, &config.Region, &config.Zone, &config.WorkloadSocket, &config.Agent, &config.Controllers,
 		&config.ControlPlane, &config.DataDir, &f.admin, &config.DrainTime,
 	})
+	redirected.flags(command)
 	command.AddCommand(Intercept())
 	return command
 }

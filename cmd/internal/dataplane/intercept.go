@@ -26,7 +26,7 @@ they make, and those that are made to them. It sets the rules and ends; a pod ha
 
 Lists have the meaning of Istio's annotations of the same names: '*' is everything, 'none' is nothing. Ports may be ranges, such as 8000-8100.
 SSH and the sidecar's own ports are left alone. The capability NET_ADMIN is needed.`,
-		Example: "  # What it would do, in the words of nft\n  periplus proxy intercept --exclude-outbound-ports 5432 --exclude-outbound-ip-ranges 10.0.0.0/8 --dry-run",
+		Example: "  # What it would do, in the words of nft\n  periplus proxy intercept --exclude-outbound-ports 5432 --exclude-outbound-ip-ranges 10.0.0.0/8 --dns-port 0 --dry-run",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if remove {
@@ -34,6 +34,10 @@ SSH and the sidecar's own ports are left alone. The capability NET_ADMIN is need
 			}
 			if err := readIntercept(&config, texts); err != nil {
 				return cli.Exit(cli.ExitUsage, err)
+			}
+			var err error
+			if config.Nameservers, err = nameservers(config.DNSPort); err != nil {
+				return err
 			}
 			text, err := config.Text()
 			if err != nil {
@@ -51,6 +55,7 @@ SSH and the sidecar's own ports are left alone. The capability NET_ADMIN is need
 	flags.BoolVar(&dryRun, "dry-run", false, "print the rules, for 'nft -f', and set none")
 	flags.Uint16Var(&config.OutboundPort, "outbound-port", 15001, "port at which the sidecar takes what applications send")
 	flags.Uint16Var(&config.InboundPort, "inbound-port", 15006, "port at which the sidecar takes what is sent to applications")
+	flags.Uint16Var(&config.DNSPort, "dns-port", 15053, "port at which the sidecar takes questions to the nameservers of /etc/resolv.conf; 0: they are left alone")
 	list := func(name, usage string, standard ...string) {
 		texts[name] = flags.StringArray(name, standard, usage)
 	}

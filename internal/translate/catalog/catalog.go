@@ -78,6 +78,10 @@ func (c *Catalog) part(s *mesh.Snapshot, t xds.Type, name string) part {
 		return c.released
 	case t == xds.Route, t == xds.Listener && c.role().Proxyless():
 		return c.routes
+	case t == xds.Listener && c.intercepts():
+		if host, _, ok := envoy.ParseDialledName(name); ok && !subjects(s).byClient.has(host) {
+			return c.routes
+		}
 	case t == xds.VirtualHost:
 		r, _ := envoy.ParseVirtualHostName(name)
 		if subjects(s).byClient.has(r.Service) {
@@ -87,7 +91,7 @@ func (c *Catalog) part(s *mesh.Snapshot, t xds.Type, name string) part {
 			return c.routes // in the own namespace a service has a short name, too
 		}
 		return c.commonRoutes
-	case t == xds.Endpoints, t == xds.Cluster && !strings.HasPrefix(name, "inbound|"):
+	case t == xds.Endpoints, t == xds.Cluster && !strings.HasPrefix(name, "inbound|") && !leadsAsDialled(name):
 		if about := subjects(s).of[namespace]; !about.empty() {
 			if r, _ := c.shared.view().ParseRequestName(name); about.has(r.Service) {
 				return c.shared
@@ -105,6 +109,9 @@ func (c *Catalog) builder(s *mesh.Snapshot, v translate.View, t xds.Type, name s
 	}
 	switch t {
 	case xds.Cluster:
+		if c.intercepts() && leadsAsDialled(name) {
+			return c.interceptedCluster(s, name)
+		}
 		if in := c.inbound(name); in != nil {
 			return func() []byte { return xds.Marshal(envoy.InboundCluster(*in)) }
 		}
@@ -164,6 +171,9 @@ func (c *Catalog) Names(s *mesh.Snapshot, t xds.Type) iter.Seq[string] {
 		}
 		if c.role() == translate.Sidecar && len(c.workload.Inbound) > 0 {
 			names = slices.Concat(c.inboundNames(), names)
+		}
+		if c.intercepts() {
+			names = slices.Concat(c.interceptedNames(s, t), names)
 		}
 		return slices.Values(names)
 	case xds.Endpoints:

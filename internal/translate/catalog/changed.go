@@ -37,6 +37,11 @@ func (c *Catalog) Changed(old, now *mesh.Snapshot) iter.Seq2[xds.Type, string] {
 				return
 			}
 		}
+		for r := range c.changedIntercepted(affected.step, old, now) {
+			if !yield(r.kind, r.name) {
+				return
+			}
+		}
 		for r := range c.relabelledRoutes(affected.step, now) {
 			if !yield(r.kind, r.name) {
 				return

@@ -20,6 +20,9 @@ func (c *Catalog) listenerNames(s *mesh.Snapshot) []string {
 	if c.role() == translate.Ingress {
 		return envoy.IngressListeners(s, c.own.view())
 	}
+	if c.intercepts() {
+		return c.interceptedNames(s, xds.Listener)
+	}
 	var names []string
 	if w.OutboundPort != 0 {
 		names = append(names, envoy.HTTPListener)
@@ -56,6 +59,9 @@ func (c *Catalog) listener(s *mesh.Snapshot, name string) func() []byte {
 			return func() []byte { return xds.Marshal(envoy.Ingress(s, c.own.view(), name)) }
 		}
 		return nil
+	}
+	if c.intercepts() {
+		return c.interceptedListener(s, name)
 	}
 	if name == envoy.HTTPListener && w.OutboundPort != 0 {
 		return func() []byte { return xds.Marshal(envoy.OutboundHTTP(w)) }

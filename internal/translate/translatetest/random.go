@@ -206,6 +206,8 @@ func View(t *rapid.T, c mesh.ClusterID) translate.View {
 		Workload: `{"BIND":"127.0.0.1","OUTBOUND_PORT":15001,"TCP_OUTBOUND":true,"LABELS":{"version":"` + pick(t, []string{"v1", "v2"}) + `"},"INBOUND":[{"SERVICE":"catalog.shop","PORT_NAME":"http","SERVICE_PORT":80,"PROTOCOL":"http","ENDPOINT_PORT":8080,"APP":"127.0.0.1:1"}]}`,
 	}
 	switch rapid.IntRange(0, 6).Draw(t, "role") {
+	case 4, 5:
+		v.Workload = `{"INTERCEPT_PORT":15006,"IPV6":true,` + v.Workload[1:]
 	case 6:
 		v.Role, v.Workload = translate.Ingress, `{"BIND":"127.0.0.1","INGRESS":true,"PORTS":{"80":8080},"LABELS":{"version":"v1"}}`
 	case 0:

@@ -97,6 +97,7 @@ func (b *Builder) Apply(u config.Update) (*config.Config, error) {
 	}
 	next := &config.Config{
 		Listeners: b.latest.Listeners, Addresses: b.latest.Addresses, Routes: b.latest.Routes, Clusters: b.latest.Clusters, Version: b.latest.Version + 1,
+		Directory: b.latest.Directory,
 	}
 	b.copyOnWrite(next, u.Type)
 	for _, name := range u.Removed {
@@ -107,7 +108,7 @@ func (b *Builder) Apply(u config.Update) (*config.Config, error) {
 		b.upsert(next, u.Type, r)
 	}
 	if u.Type == xds.Listener {
-		next.Addresses = config.ByAddress(next.Listeners)
+		next.Addresses, next.Directory = config.ByAddress(next.Listeners), config.DirectoryOf(next.Listeners)
 	}
 	b.setHosts(next)
 	b.answered[u.Type] = true

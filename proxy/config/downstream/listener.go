@@ -42,6 +42,9 @@ func Listener(p field.Problems, pb *listenerv3.Listener) *config.Listener {
 		HandOff:          pb.GetUseOriginalDst().GetValue(),
 	}
 	l.OriginalDestination = l.HandOff
+	if own := pb.GetMetadata().GetFilterMetadata()["periplus"].GetFields(); own != nil {
+		l.Names, l.Outside = strings.Fields(own["names"].GetStringValue()), own["outside"].GetBoolValue()
+	}
 	decodeListenerFilters(l, p, pb.GetListenerFilters())
 	p.Limit("filter_chains", len(pb.GetFilterChains()), maxChains)
 	taken := map[string][]*config.FilterChain{}

@@ -20,9 +20,11 @@ func Cluster(p field.Problems, pb *clusterv3.Cluster) (*config.Settings, *config
 		Service:        field.Text(pb.GetMetadata().GetFilterMetadata()[metadataKey].GetFields()["service"]),
 		ConnectTimeout: p.Positive("connect_timeout", pb.GetConnectTimeout(), 5*time.Second),
 		KeepaliveIdle:  time.Duration(pb.GetUpstreamConnectionOptions().GetTcpKeepalive().GetKeepaliveTime().GetValue()) * time.Second,
-		Balance:        decodeBalance(p, pb),
 		Breakers:       decodeBreakers(p.In("circuit_breakers"), pb.GetCircuitBreakers()),
 		TLS:            decodeUpstreamSocket(p.In("transport_socket"), pb.GetTransportSocket()),
+	}
+	if pb.GetType() != clusterv3.Cluster_ORIGINAL_DST {
+		s.Balance = decodeBalance(p, pb)
 	}
 	refuseClusterFields(p, pb)
 	if pb.GetOutlierDetection() != nil {
@@ -61,6 +63,12 @@ func decodeDiscovery(s *config.Settings, p field.Problems, pb *clusterv3.Cluster
 		s.Discovery = config.Static
 	case clusterv3.Cluster_STRICT_DNS:
 		s.Discovery = config.StrictDNS
+	case clusterv3.Cluster_ORIGINAL_DST:
+		if pb.GetLbPolicy() != clusterv3.Cluster_CLUSTER_PROVIDED || pb.GetOriginalDstLbConfig() != nil {
+			p.Refuse("type", "ORIGINAL_DST is not supported but with lb_policy CLUSTER_PROVIDED and without original_dst_lb_config")
+		}
+		s.Discovery = config.OriginalDestination
+		return &config.Endpoints{Name: s.Name, Overprovisioning: 140}
 	default:
 		p.Refuse("type", "%v is not supported; use EDS, STATIC or STRICT_DNS", pb.GetType())
 		return nil
