@@ -91,6 +91,8 @@ type Upstream interface {
 	Peer() string
 	// Kept tells whether the connection served before: it may have died since.
 	Kept() bool
+	// Count notes whether an answer was a failure. A connection with limit failures in a row gets no further requests.
+	Count(failed bool, limit uint32)
 	// Begin gathers a request's head, and Room is how much of its body can be sent without waiting for the host.
 	Begin(r *message.Request, e *message.Edit)
 	Room() int

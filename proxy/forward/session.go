@@ -283,6 +283,9 @@ func (s *Session) attempt(ctx context.Context, x *exchange.Exchange) result {
 			now := time.Now()
 			s.record.Request = now.Sub(s.record.Start)
 			if response, err = s.await(x, now); err == nil {
+				if s.call.Host.Gateway {
+					judgeBehind(up, s.call.Cluster.Settings.Outlier, effectiveStatus(response.Status, x.GRPC))
+				}
 				return result{outcome: route.Responded, response: response}
 			}
 		}

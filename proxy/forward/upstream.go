@@ -1,10 +1,12 @@
 package forward
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
 
+	"github.com/periplus-mesh/periplus/internal/balance"
 	"github.com/periplus-mesh/periplus/proxy/config"
 	"github.com/periplus-mesh/periplus/proxy/exchange"
 	"github.com/periplus-mesh/periplus/proxy/record"
@@ -28,6 +30,19 @@ func (s *Session) connect(ctx context.Context, fresh bool) (exchange.Upstream, e
 		return nil, err
 	}
 	return conn, nil
+}
+
+// judgeBehind is outlier detection for a workload behind a gateway. The sidecar knows that workload by its connection alone, so the
+// connection is what is ejected; if it were kept, the workload could get every request.
+func judgeBehind(up exchange.Upstream, o *config.Outlier, status int) {
+	if o == nil {
+		return
+	}
+	limit := o.Consecutive5xx
+	if n := o.ConsecutiveGatewayFailure; n > 0 && o.EnforceGatewayFailure > 0 && balance.ResultOf(status) == balance.ResultOf(http.StatusBadGateway) {
+		limit = min(n, cmp.Or(limit, n))
+	}
+	up.Count(limit > 0 && status >= 500, max(limit, 1))
 }
 
 // overHTTP2 tells what is spoken to the call's cluster.

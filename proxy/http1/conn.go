@@ -78,6 +78,8 @@ type Conn struct {
 	moved           bool      // bytes came since wait was asked last
 	idleSince, born time.Time // of a pooled connection
 	uses            int       // requests sent
+	failures        uint32    // see Count
+	spent           bool
 
 	// Of a connection to a host. ID is its SPIFFE ID. Keep, if set, gets the connection back after an exchange, and Closed, if
 	// set, is called once by Release.

@@ -18,6 +18,14 @@ func (c *Conn) Peer() string { return c.ID }
 // Kept implements exchange.Upstream.
 func (c *Conn) Kept() bool { return c.uses > 0 }
 
+// Count implements exchange.Upstream.
+func (c *Conn) Count(failed bool, limit uint32) {
+	if c.failures++; !failed {
+		c.failures = 0
+	}
+	c.spent = c.failures >= limit
+}
+
 // Begin implements exchange.Upstream.
 func (c *Conn) Begin(r *message.Request, e *message.Edit) {
 	c.uses++
@@ -45,7 +53,7 @@ func (c *Conn) Stop() {
 // Done implements exchange.Upstream: the connection is kept if it may carry another request.
 func (c *Conn) Done(sent bool) {
 	c.wait = nil
-	ok := sent && c.body.done && c.response.Keeps() && c.broken == nil
+	ok := sent && c.body.done && c.response.Keeps() && c.broken == nil && !c.spent
 	c.next()
 	if ok && c.w == 0 && c.Keep != nil { // else bytes that nobody asked for: out of step
 		c.Keep(c)

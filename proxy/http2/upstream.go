@@ -33,7 +33,7 @@ func (u *Upstreams) Connect(ctx context.Context, call *forward.Call, until time.
 		up = &upstream{}
 	}
 	up.reset(stream.Stream)
-	up.peer, up.owner = stream.Peer, u
+	up.opened, up.owner = stream, u
 	return up, nil
 }
 
@@ -56,14 +56,17 @@ func (u *Upstreams) Run(ctx context.Context, clusters *forward.Clusters) error {
 type upstream struct {
 	side
 	owner    *Upstreams
-	peer     string
+	opened   pool.Stream
 	response message.Response
 	asked    string // the protocol that an upgrade asks for; "": the request is none
 	key      string // of a websocket's client; "": it has none
 }
 
 // Peer implements exchange.Upstream.
-func (u *upstream) Peer() string { return u.peer }
+func (u *upstream) Peer() string { return u.opened.Peer }
+
+// Count implements exchange.Upstream.
+func (u *upstream) Count(failed bool, limit uint32) { u.opened.Count(failed, limit) }
 
 // Kept implements exchange.Upstream: a connection that goes says which streams it has not seen.
 func (u *upstream) Kept() bool { return false }
@@ -129,5 +132,6 @@ func (u *upstream) Release() {
 	u.stream.Close()
 	owner := u.owner
 	u.reset(nil)
+	u.opened = pool.Stream{}
 	owner.idle.Put(u)
 }

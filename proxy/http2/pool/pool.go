@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/periplus-mesh/periplus/internal/balance"
@@ -50,12 +51,24 @@ type conn struct {
 	uses   uint32    // guarded by the pool's mu
 	opened time.Time // guarded likewise, as is idle
 	idle   time.Time // when it was last seen with nothing in flight
+
+	failures atomic.Uint32 // in a row, see [Stream.Count]
 }
 
 // Stream is one that was opened, on a connection to a peer.
 type Stream struct {
 	*h2.Stream
 	Peer string // SPIFFE ID; "" without TLS
+	on   *conn
+}
+
+// Count notes whether the stream's answer was a failure. After limit failures in a row the connection ends with its last stream.
+func (s Stream) Count(failed bool, limit uint32) {
+	if !failed {
+		s.on.failures.Store(0)
+	} else if s.on.failures.Add(1) >= limit {
+		s.on.Drain(0)
+	}
 }
 
 // get returns the pool of a key; nil after close.
@@ -182,7 +195,7 @@ func (p *pool) free(k key) Stream {
 		}
 		if s := c.Open(); s != nil {
 			c.uses++
-			return Stream{s, c.peer}
+			return Stream{s, c.peer, c}
 		}
 	}
 	return Stream{}
@@ -203,7 +216,7 @@ func (u *Pools) dialFor(ctx context.Context, p *pool, cluster *forward.Cluster, 
 		p.conns = append(p.conns, c)
 		if s := c.Open(); s != nil {
 			c.uses++
-			return Stream{s, c.peer}, nil
+			return Stream{s, c.peer, c}, nil
 		}
 		err = h2.ErrClosed
 	}
