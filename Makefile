@@ -25,7 +25,7 @@ AXE := axe-core@4.11
 TALLY := .cache/tally
 COUNTS := .cache/unit.tally .cache/e2e.tally .cache/real.tally
 
-.PHONY: build test unit e2e browser-deps realdeps real real-tests fuzz bench generate lint clean
+.PHONY: build test unit e2e browser-deps pod-deps realdeps real real-tests fuzz bench generate lint clean
 
 build: ## every binary, into bin/
 	$(GO) build -o bin/ ./cmd/...
@@ -67,13 +67,16 @@ realdeps: ## the real API server, kubectl, SPIRE, etcd, Envoy and Prometheus, on
 
 real: realdeps real-tests ## the mesh with real components; what cannot be had is named and its tests are skipped
 
-real-tests: $(TALLY) # a test whose component is still being built waits for it
+real-tests: $(TALLY) pod-deps # a test whose component is still being built waits for it
 	$(GO) build -o .cache/bin/ ./cmd/...
 	@set -o pipefail; PERIPLUS_BIN=$(CURDIR)/.cache/bin $(GO) test -vet=off -json -count 1 -p 3 -timeout 40m $(REAL:%=./integration/%/...) | $(TALLY) -v .cache/real.tally
 
 browser-deps: ## Debian's Chromium and axe-core, for the test of the dashboard; where it cannot be had that test says so and is skipped
 	@command -v chromium >/dev/null 2>&1 || { [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null && (apt-get update -qq; apt-get install -y -qq chromium) >/dev/null 2>&1; } || echo 'chromium is not there and could not be installed: the browser test will be skipped'
 	@test -d .cache/node_modules/axe-core || npm install --silent --no-save --prefix .cache $(AXE) || echo 'axe-core could not be had: its test will be skipped'
+
+pod-deps: ## the programs that the test of interception runs; only root can run that test
+	@[ "$$(id -u)" != 0 ] || { command -v ip && command -v curl && ls /usr/lib/postgresql/*/bin/initdb || (apt-get update -qq; apt-get install -y -qq iproute2 curl postgresql); } >/dev/null 2>&1 || echo 'iproute2, curl or PostgreSQL could not be installed: the test of interception will be skipped'
 
 fuzz: ## every fuzz target for FUZZTIME
 	@set -e; for package in $$($(GO) list ./...); do \
