@@ -63,6 +63,10 @@ func TestEverythingIsAccepted(t *testing.T) {
 		if v.Role.Proxyless() || *only >= 0 && *only != seed {
 			continue
 		}
+		if w := v.Declared(); w.InterceptPort != 0 { // binds a port on all addresses, and so needs a network of its own: see package pods
+			w.InterceptPort = 0
+			v.Workload = w.JSON()
+		}
 		var objects []mesh.Object
 		for _, object := range new(mesh.Store).Update(worlds.Example(seed)).All() {
 			objects = append(objects, object)
